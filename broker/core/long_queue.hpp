@@ -1,7 +1,7 @@
 // The rest of a stored session's long queue, behind what core::outgoing has. The messages are on
 // the disk, and memory has a number for each. Only those that came last are in memory as well.
 //
-// Pure: the session asks the node's store, and gives the answers to this class.
+// Pure: a backlog asks the node's store, and gives the answers to this class.
 //
 //   q.add(std::move(delivery));
 //   if (auto all = q.to_let_go(64); !all.empty()) ...            // ask the store for their numbers
@@ -134,12 +134,6 @@ class long_queue {
     for (size_t i = 0; i < recent_.size(); ++i) g(recent_[i]);
   }
 
-  // Answers of the store come later, when the queue may be gone.
-  std::weak_ptr<long_queue*> handle() {
-    if (!self_) self_ = std::make_shared<long_queue*>(this);
-    return self_;
-  }
-
  private:
   static constexpr uint64_t read_bytes = 1 << 20;
 
@@ -155,7 +149,6 @@ class long_queue {
   size_t taken_ = 0;      // of recent_, since the store was asked for numbers
   uint32_t dropped_ = 0;  // of stored_, since the store was asked for messages
   bool numbers_due_ = false, messages_due_ = false;
-  std::shared_ptr<long_queue*> self_;  // made on first use
 };
 
 }  // namespace dunlin::core

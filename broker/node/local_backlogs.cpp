@@ -8,6 +8,7 @@
 #include "base/completion_guard.hpp"
 #include "base/wall_clock.hpp"
 #include "broker/routing/shard.hpp"
+#include "broker/session/disk_queue.hpp"
 #include "broker/session/observe/client_list.hpp"
 #include "broker/session/ownership/registry.hpp"
 #include "broker/session/session.hpp"
@@ -71,9 +72,7 @@ class backlog_search : public std::enable_shared_from_this<backlog_search> {
       if (d.stored) oldest.msg = d.msg;
       return !oldest.msg;
     });
-    const auto& rest = node_.disk->long_queues(s.home().index());
-    if (const auto own = rest.find(s.status().queue); !oldest.msg && own != rest.end())
-      oldest = own->second->waiting.oldest();
+    if (!oldest.msg) oldest = waiting_on_disk(s).oldest();
     add(std::move(b), std::move(oldest), all);
   }
 

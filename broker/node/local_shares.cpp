@@ -8,6 +8,7 @@
 #include "base/completion_guard.hpp"
 #include "broker/modes/postgresql/inbox/session_link.hpp"
 #include "broker/routing/shard.hpp"
+#include "broker/session/disk_queue.hpp"
 #include "broker/session/session.hpp"
 
 namespace dunlin {
@@ -110,7 +111,7 @@ class share_listing : public std::enable_shared_from_this<share_listing> {
     const std::lock_guard lock(mutex_);
     for (const membership& m : groups) {
       holding h = by_share[m.of->share];
-      const core::amount paged = s.storage().shared_backlog(s, m.of->share);
+      const core::amount paged = waiting_on_disk(s).of_share(m.of->share);
       const uint64_t unsent_bytes = h.unsent * average_bytes + paged.bytes;
       h.unsent += paged.messages;
       api::Share& to = m.of->figures;

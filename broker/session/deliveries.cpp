@@ -9,6 +9,7 @@
 #include "broker/mqtt/topic.hpp"
 #include "broker/operate/history/observer.hpp"
 #include "broker/session/client.hpp"
+#include "broker/session/disk_queue.hpp"
 #include "broker/session/expiry_sweep.hpp"
 #include "broker/session/group_loans.hpp"
 #include "broker/session/observe/events.hpp"
@@ -50,8 +51,6 @@ bool has_retained(const core::outgoing& o) {
 void take_dropping_oldest(client_host& s, std::vector<core::delivery>& items,
                           const core::outgoing::limits& l, core::tally& t) {
   core::outgoing& first = s.state().to_client;
-  session_storage& storage = s.storage();
-  const bool stored = s.status().is_stored();
   net::connection* c = s.connection();
   const uint64_t now = s.home().now_ms();
   const bool slow = s.status().is_slow();
@@ -60,20 +59,20 @@ void take_dropping_oldest(client_host& s, std::vector<core::delivery>& items,
   const auto messages = [&] { return queue_length(s).messages; };
   const auto bytes = [&] { return queue_length(s).bytes; };
   // A message that the store refuses must not cost one that was acknowledged.
-  const bool refused = stored && storage.refuses_messages();
+  const bool refused = s.status().is_stored() && s.storage().refuses_messages();
   for (core::delivery& d : items) {
     const size_t messages_max = std::max<size_t>(l.messages_max, messages());
     const uint64_t bytes_max = std::max(l.bytes_max, bytes());
     const bool displaces = !refused && !d.exempt && d.msg->footprint() <= bytes_max;
     const core::outgoing::limits& own = displaces ? lifted : l;
     const bool room = c && (c->unsent() <= most || (!slow && d.qos == 0));
-    if (!stored || !storage.enqueue_one(s, d, own, t))
+    if (!disk_queue(s, s.deliveries()).take(d, own, now, t))
       first.offer(std::move(d), own, now, c ? &c->out() : nullptr, room, t);
     while (displaces && (messages() > messages_max || bytes() > bytes_max))
-      if (!first.drop_oldest(now, t)) storage.drop_oldest(s, t);
+      if (!first.drop_oldest(now, t)) disk_queue(s, s.deliveries()).drop_oldest(t);
   }
   items.clear();
-  if (stored) storage.end_enqueue(s);
+  disk_queue(s, s.deliveries()).let_go();
 }
 
 }  // namespace
@@ -153,7 +152,7 @@ void deliveries::take(deliver& d, bool ended) {
   if (in_force.limits.queue_full() == proto::Limits::DROP_OLDEST) [[unlikely]] {
     take_dropping_oldest(s, d.items, queue, t);
   } else if (s.status().is_stored()) [[unlikely]] {
-    s.storage().enqueue(s, d.items, queue, t);
+    disk_queue(s, *this).take(d.items, queue, t);
   }
   if (c) {
     std::string& out = c->out();
@@ -549,7 +548,7 @@ void deliveries::describe(operate::session_facts& f) const {
     return true;
   });
   if (session_.status().is_stored()) {
-    const session_storage::amount expired = session_.storage().expired_backlog(session_);
+    const core::amount expired = expired_on_disk(session_);
     f.queued_messages += backlog_length(session_).messages - expired.messages;
     f.queued_bytes += backlog_length(session_).bytes - expired.bytes;
     f.backlog = {session_.status().queue, o.end_sequence(),

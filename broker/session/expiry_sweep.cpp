@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "broker/core/sweep_step.hpp"
+#include "broker/session/disk_queue.hpp"
 #include "broker/session/ownership/registry.hpp"
 
 namespace dunlin {
@@ -76,7 +77,7 @@ void expiry_sweep::visit(session_base& s, core::sweep_step& step) {
   core::tally t;
   step.next_ms = mqtt::message::never;
   s.state().to_client.sweep(step, t);
-  if (s.status().is_stored()) s.storage().sweep(whole, step, t);
+  disk_queue(s, whole.deliveries()).sweep(step, t);
   watch(s, step.removals_left == 0 ? step.now_ms : std::max(step.next_ms, step.now_ms + pause_ms));
   if (t.expired == 0) return;
 

@@ -5,6 +5,7 @@
 
 #include "broker/routing/queues/group_queues.hpp"
 #include "broker/session/client_host.hpp"
+#include "broker/session/disk_queue.hpp"
 #include "broker/session/shared_return.hpp"
 
 namespace dunlin {
@@ -65,7 +66,7 @@ void answer_queue(client_host& s, const return_unsent& request) {
     }
     return_unsent_loans(s, share);
   }
-  member_report::holding h{.all = s.storage().shared_backlog(s, share),
+  member_report::holding h{.all = waiting_on_disk(s).of_share(share),
                            .window = to_client.client().window};
   h.is_paged = h.all.messages > 0;
   to_client.for_each_from(0, [&](const core::delivery& d, core::outgoing::stage, bool) {

@@ -9,6 +9,7 @@
 
 #include "broker/mqtt/topic.hpp"
 #include "broker/routing/queues/group_backlog.hpp"
+#include "broker/session/disk_queue.hpp"
 #include "broker/session/group_loans.hpp"
 #include "broker/session/observe/events.hpp"
 #include "broker/session/queue_watch.hpp"
@@ -28,7 +29,7 @@ void for_each_returnable(session_base& s, const F& f) {
 }
 
 std::set<uint32_t> returnable_shares(session_base& s) {
-  const auto paged = s.storage().shares_in_backlog(s);
+  const auto paged = waiting_on_disk(s).shares();
   std::set<uint32_t> shares(paged.begin(), paged.end());
   for_each_returnable(s, [&](const core::delivery& d) { shares.insert(d.share); });
   return shares;
@@ -126,19 +127,19 @@ std::shared_ptr<backlog_part> take_backlog(client_host& s, const core::filter_pa
                                            size_t paged_min) {
   queue_directory* queues = s.node().queues.get();
   const group_name g{of.filter, of.group};
-  if (!queues || s.storage().shared_backlog(s, g.share()).messages < paged_min || !queues->open(g))
+  if (!queues || waiting_on_disk(s).of_share(g.share()).messages < paged_min || !queues->open(g))
     return nullptr;
-  std::shared_ptr<backlog_part> part(new backlog_part{g, s.status().queue});
+  auto part = std::make_shared<backlog_part>(s.node(), g, s.status().queue.load());
   queues->hold(part->queue, g);
   core::tally t;
   std::vector<core::delivery> unstored, late;
   for (core::delivery& d : s.state().to_client.take_unsent_shared(g.share(), t))
     d.stored ? part->first.push_back(std::move(d)) : unstored.push_back(std::move(d));
-  s.storage().take_shared(s, g.share(), part->rest);
-  t.given_back += part->rest.size();
+  disk_queue(s, s.deliveries()).take_shared(g.share(), *part->rest);
+  t.given_back += part->rest->length().messages;
   if (queue_watch* w = s.deliveries().watch()) w->take_waiting_shared(g.share(), late);
   for (core::delivery& d : late)
-    d.stored ? part->rest.add(std::move(d)) : unstored.push_back(std::move(d));
+    d.stored ? part->rest->add(std::move(d)) : unstored.push_back(std::move(d));
   s.deliveries().count(t);
   return_to_groups(s, std::move(unstored), {of});
   return part;

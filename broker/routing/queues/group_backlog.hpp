@@ -18,20 +18,23 @@
 #include <vector>
 
 #include "broker/core/amount.hpp"
-#include "broker/core/long_queue.hpp"
 #include "broker/core/outgoing.hpp"
+#include "broker/routing/queues/backlog.hpp"
 #include "broker/routing/queues/directory.hpp"
 
 namespace dunlin {
 
 // The messages of one group that the store has under one queue number, which is held.
 struct backlog_part {
+  backlog_part(routing_context& n, group_name g, uint64_t number)
+      : group(std::move(g)), queue(number), rest(std::make_shared<backlog>(n, number)) {}
+
   group_name group;
-  uint64_t queue = 0;
+  uint64_t queue;
   bool is_declared = false;               // as in store::is_declared()
   bool sets_rate = false;                 // as in store::head
   std::deque<core::delivery> first = {};  // in front of `rest`
-  core::long_queue rest = {};
+  std::shared_ptr<backlog> rest;
 
   // Of group_backlog.
   size_t taken = 0;           // messages that have left both, and are not finished
@@ -92,14 +95,10 @@ class group_backlog {
   item pop();
   void finish(item&& i);
   void drop(item&& i, reason why);
-  void drop_unread(backlog_part& p, const std::vector<core::long_queue::name>& all, reason why);
-  void let_go(const part_ptr& p, size_t least);
-  void read(const part_ptr& p, std::vector<uint64_t> numbers);
+  void attach(backlog_part& p);
+  void take_result(backlog_part& p, backlog::result r = {});
   void watch_expiry(uint64_t at_ms);
   void sweep();
-  // Calls f(part, answer) on this reactor, unless the part has ended by then.
-  template <class Answer, class F>
-  std::function<void(Answer)> later(const part_ptr& p, F f);
 
   net::reactor& home_;
   routing_context& node_;

@@ -110,7 +110,7 @@ void group_queues::add(std::shared_ptr<backlog_part> part) {
 }
 
 void group_queues::restore(std::shared_ptr<backlog_part> part) {
-  home_.count().published.add(part->first.size() + part->rest.size());
+  home_.count().published.add(part->first.size() + part->rest->length().messages);
   const uint32_t share = part->group.share();
   const bool sets_rate = part->sets_rate;
   add(std::move(part));

@@ -20,6 +20,10 @@
 #include "broker/core/publisher.hpp"
 #include "broker/routing/store/session_store.hpp"
 
+namespace dunlin {
+class backlog;
+}
+
 namespace dunlin::store {
 
 inline constexpr const char* folder_name = "sessions";  // in node.data_dir
@@ -49,19 +53,6 @@ struct kept_messages {
   int64_t alive_ms = 0;  // wall clock: the node was alive then, and at most a minute longer
 };
 
-// The rest of a session's queue, and what the session knows of it (session/disk_queue.hpp).
-struct session_backlog {
-  core::long_queue waiting = {};
-  size_t sent = 0;  // the client may have got so many of the first ones
-  // Of the first ones the client gets only these topics, because others are forbidden now.
-  struct filter {
-    size_t left = 0;
-    std::function<bool(std::string_view topic)> wants = {};
-  };
-  std::vector<filter> filters = {};
-  std::vector<std::function<void()>> when_empty = {};
-};
-
 class node_store : public session_store {
  public:
   static constexpr size_t reactors_max = 256;  // as in the configuration
@@ -81,7 +72,7 @@ class node_store : public session_store {
   uint64_t space_max() const { return space_max_.load(std::memory_order_relaxed); }
 
   // Those of the sessions on one reactor, whose thread alone uses them; by queue.
-  using queues = absl::flat_hash_map<uint64_t, std::unique_ptr<session_backlog>>;
+  using queues = absl::flat_hash_map<uint64_t, std::shared_ptr<backlog>>;
   queues& long_queues(size_t reactor) { return long_queues_[reactor]; }
   // Likewise, the sessions whose whole queue is long enough to interest an operator.
   struct listed_backlog {

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "base/wall_clock.hpp"
+#include "broker/session/disk_queue.hpp"
 #include "broker/session/ownership/registry.hpp"
 
 namespace dunlin {
@@ -21,11 +22,12 @@ void read_front_of(session& s, size_t most, const std::function<void(operate::qu
     add(d, in_flight, front);
     return front.messages.size() < most;
   });
-  s.storage().peek_backlog(s, most - front.messages.size(),
-                           [add, front, done](const std::vector<core::delivery>& next) mutable {
-                             for (const core::delivery& d : next) add(d, false, front);
-                             done(std::move(front));
-                           });
+  disk_queue(s, s.deliveries())
+      .peek(most - front.messages.size(),
+            [add, front, done](const std::vector<core::delivery>& next) mutable {
+              for (const core::delivery& d : next) add(d, false, front);
+              done(std::move(front));
+            });
 }
 
 }  // namespace

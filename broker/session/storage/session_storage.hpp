@@ -11,7 +11,6 @@
 #include <string_view>
 #include <vector>
 
-#include "broker/core/long_queue.hpp"
 #include "broker/core/queue_room.hpp"
 #include "broker/core/session_copy.hpp"
 #include "broker/routing/actors.hpp"
@@ -73,28 +72,8 @@ class session_storage {
 
   // -- the backlog of a stored session: what waits behind the messages in core::outgoing --
   virtual amount backlog(session_base&) { return {}; }
-  virtual amount expired_backlog(client_host&) { return {}; }
-  // Its messages of one shared subscription, and all that it has any of.
-  virtual amount shared_backlog(session_base&, uint32_t share) { return {}; }
-  virtual std::vector<uint32_t> shares_in_backlog(session_base&) { return {}; }
-  // Moves them out of the backlog. They stay in the store.
-  virtual void take_shared(client_host&, uint32_t share, core::long_queue& to) {}
-  // Copies of its first messages, if this node stores them. Calls `done` on any thread.
-  using peeked = std::function<void(const std::vector<core::delivery>&)>;
-  virtual void peek_backlog(session_base&, size_t most, const peeked& done) { done({}); }
   // Deliveries have arrived. Stores those that the shards have not, and may lower the limits.
   virtual void arrived(session_base&, deliver&, core::outgoing::limits&) {}
-  // Removes the deliveries that it puts into the backlog; core::outgoing gets the others.
-  virtual void enqueue(client_host&, std::vector<core::delivery>&, const core::outgoing::limits&,
-                       core::tally&) {}
-  // The same for one delivery. end_enqueue() follows the last one.
-  virtual bool enqueue_one(client_host&, core::delivery&, const core::outgoing::limits&,
-                           core::tally&) {
-    return false;
-  }
-  virtual void end_enqueue(client_host&) {}
-  virtual void drop_oldest(client_host&, core::tally&) {}
-  virtual void sweep(client_host&, core::sweep_step&, core::tally&) {}
   virtual bool has_own_sweep() const { return false; }  // of expired messages
   virtual bool is_over_half_full() const { return false; }
   virtual bool has_open_writes() const { return false; }  // on the node's own disk

@@ -9,6 +9,7 @@
 
 #include "broker/modes/disk/session/storage.hpp"
 #include "broker/modes/disk/session/stored_wills.hpp"
+#include "broker/routing/queues/backlog.hpp"
 #include "broker/routing/shard.hpp"
 #include "broker/session/ownership/registry.hpp"
 
@@ -79,7 +80,7 @@ store::checkpoint take_checkpoint(client_host& s, bool has_all_retained) {
                       .has_all_retained = has_all_retained};
   const auto& backlogs = s.node().disk->long_queues(s.home().index());
   if (const auto found = backlogs.find(s.status().queue); found != backlogs.end())
-    c.maybe_sent = static_cast<uint32_t>(found->second->sent);
+    c.maybe_sent = static_cast<uint32_t>(found->second->maybe_sent());
   // Queued retained messages are not in the store. If some are still in the shards, the client
   // gets all of them again, and the checkpoint needs none.
   size_t needed = 0;

@@ -5,23 +5,17 @@
 
 #include "broker/modes/disk/session/copy.hpp"
 #include "broker/modes/disk/session/orderly_stop.hpp"
-#include "broker/modes/disk/session/queue.hpp"
 #include "broker/modes/disk/session/stored_exchanges.hpp"
 #include "broker/modes/disk/session/stored_wills.hpp"
 #include "broker/operate/receiver_backlog.hpp"
 #include "broker/routing/store/kept_records.hpp"
 #include "broker/session/client_host.hpp"
+#include "broker/session/disk_queue.hpp"
 
 namespace dunlin {
 namespace {
 
 disk_queue backlog_of(client_host& s) { return {s, s.deliveries()}; }
-
-const core::long_queue* long_queue_of(session_base& s) {
-  const auto& all = s.node().disk->long_queues(s.home().index());
-  const auto found = all.find(s.status().queue);
-  return found == all.end() ? nullptr : &found->second->waiting;
-}
 
 }  // namespace
 
@@ -111,40 +105,8 @@ uint64_t disk_storage::queue_bytes_max() const { return node_.disk->queue_bytes_
 core::store_space disk_storage::space(session_base&) const { return node_.disk_space(); }
 
 session_storage::amount disk_storage::backlog(session_base& s) {
-  const core::long_queue* rest = long_queue_of(s);
-  return rest ? amount{rest->size(), rest->bytes()} : amount{};
-}
-
-session_storage::amount disk_storage::shared_backlog(session_base& s, uint32_t share) {
-  const core::long_queue* rest = long_queue_of(s);
-  return rest ? rest->of_share(share) : amount{};
-}
-
-std::vector<uint32_t> disk_storage::shares_in_backlog(session_base& s) {
-  const core::long_queue* rest = long_queue_of(s);
-  return rest ? rest->shares() : std::vector<uint32_t>();
-}
-
-void disk_storage::take_shared(client_host& s, uint32_t share, core::long_queue& to) {
-  backlog_of(s).take_shared(share, to);
-}
-
-session_storage::amount disk_storage::expired_backlog(client_host& s) {
-  return backlog_of(s).expired();
-}
-
-void disk_storage::peek_backlog(session_base& s, size_t most, const peeked& done) {
-  constexpr uint64_t read_bytes_max = 16 << 20;
-  const core::long_queue* rest = long_queue_of(s);
-  if (!rest) return done({});
-  std::vector<uint64_t> numbers;
-  auto first = rest->peek(most, read_bytes_max, numbers);
-  if (numbers.empty()) return done(first);
-  node_.disk->read(std::move(numbers),
-                   [first, done](const std::vector<mqtt::message_ptr>& found) mutable {
-                     for (size_t i = 0; i < found.size(); ++i) first[i].msg = found[i];
-                     done(first);
-                   });
+  const core::long_queue& rest = waiting_on_disk(s);
+  return {rest.size(), rest.bytes()};
 }
 
 void disk_storage::arrived(session_base& s, deliver& d, core::outgoing::limits& l) {
@@ -152,33 +114,12 @@ void disk_storage::arrived(session_base& s, deliver& d, core::outgoing::limits& 
   l.bytes_max = std::min(l.bytes_max, node_.disk->queue_bytes_max());
 }
 
-void disk_storage::enqueue(client_host& s, std::vector<core::delivery>& all,
-                           const core::outgoing::limits& l, core::tally& t) {
-  disk_queue backlog = backlog_of(s);
-  const uint64_t now_ms = s.home().now_ms();
-  std::erase_if(all, [&](core::delivery& d) { return backlog.take(d, l, now_ms, t); });
-  backlog.let_go();
-}
-
-bool disk_storage::enqueue_one(client_host& s, core::delivery& d, const core::outgoing::limits& l,
-                               core::tally& t) {
-  return backlog_of(s).take(d, l, s.home().now_ms(), t);
-}
-
-void disk_storage::end_enqueue(client_host& s) { backlog_of(s).let_go(); }
-
-void disk_storage::drop_oldest(client_host& s, core::tally& t) { backlog_of(s).drop_oldest(t); }
-
 // A queue may take a quarter of the store's free space.
 bool disk_storage::is_over_half_full() const {
   return node_.disk->count().refuses || node_.disk->count().waiting_bytes / 4 > queue_bytes_max();
 }
 
 bool disk_storage::has_open_writes() const { return node_.disk->count().requests > 0; }
-
-void disk_storage::sweep(client_host& s, core::sweep_step& step, core::tally& t) {
-  backlog_of(s).sweep(step, t);
-}
 
 void disk_storage::refill(client_host& s) { backlog_of(s).refill(); }
 

@@ -52,19 +52,7 @@ class disk_storage final : public session_storage {
   bool is_over_half_full() const override;
   bool has_open_writes() const override;
   amount backlog(session_base& s) override;
-  amount expired_backlog(client_host& s) override;
-  amount shared_backlog(session_base& s, uint32_t share) override;
-  std::vector<uint32_t> shares_in_backlog(session_base& s) override;
-  void take_shared(client_host& s, uint32_t share, core::long_queue& to) override;
-  void sweep(client_host& s, core::sweep_step& step, core::tally& t) override;
-  void peek_backlog(session_base& s, size_t most, const peeked& done) override;
   void arrived(session_base& s, deliver& d, core::outgoing::limits& l) override;
-  void enqueue(client_host& s, std::vector<core::delivery>& all, const core::outgoing::limits& l,
-               core::tally& t) override;
-  bool enqueue_one(client_host& s, core::delivery& d, const core::outgoing::limits& l,
-                   core::tally& t) override;
-  void end_enqueue(client_host& s) override;
-  void drop_oldest(client_host& s, core::tally& t) override;
   bool refuses_messages() const override { return node_.disk->count().refuses; }
   void refill(client_host& s) override;
   void keep_only(client_host& s, topic_filter f) override;

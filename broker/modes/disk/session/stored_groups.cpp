@@ -21,13 +21,14 @@ void restore_parts(node_context& n, store::stored_session& s) {
       continue;
     }
     n.queues->hold(s.queue, g);
-    parts[g.share()].reset(
-        new backlog_part{g, s.queue, store::is_declared(s.head), s.head.sets_rate});
+    auto& part = parts[g.share()] = std::make_shared<backlog_part>(n, g, s.queue);
+    part->is_declared = store::is_declared(s.head);
+    part->sets_rate = s.head.sets_rate;
   }
   // The others were on their way to a session that has ended.
   for (core::long_queue::stored& m : s.waiting)
     if (const auto part = parts.find(m.share()); part != parts.end())
-      part->second->rest.add(std::move(m));
+      part->second->rest->restore(std::move(m));
     else
       unused.changes.push_back(store::remove_unread(s.queue, m.number, m.share()));
   for (const core::delivery& d : s.messages) unused.finished.push_back({d.msg, d.share});

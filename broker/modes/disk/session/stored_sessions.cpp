@@ -9,7 +9,6 @@
 
 #include "broker/guard/large_pages.hpp"
 #include "broker/modes/disk/session/orderly_stop.hpp"
-#include "broker/modes/disk/session/queue.hpp"
 #include "broker/modes/disk/session/storage.hpp"
 #include "broker/modes/disk/session/stored_exchanges.hpp"
 #include "broker/modes/disk/session/stored_groups.hpp"
@@ -17,6 +16,7 @@
 #include "broker/mqtt/topic.hpp"
 #include "broker/routing/shard.hpp"
 #include "broker/routing/store/records.hpp"
+#include "broker/session/disk_queue.hpp"
 #include "broker/session/ownership/registry.hpp"
 #include "broker/session/shared_return.hpp"
 

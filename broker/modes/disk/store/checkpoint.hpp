@@ -28,7 +28,7 @@ struct checkpoint {
   std::vector<item> items = {};
   uint64_t first_sequence = 0;      // of the messages in flight
   std::vector<uint16_t> qos2 = {};  // identifiers of the client that wait for their PUBREL
-  uint32_t maybe_sent = 0;          // as session_backlog::sent
+  uint32_t maybe_sent = 0;          // as backlog::maybe_sent()
   bool out_of_step = false;
   bool has_all_retained = false;  // `items` has all retained messages that the client awaits
 

@@ -1,0 +1,114 @@
+// What waits on the node's disk for one session, or for one group under one queue number. It asks
+// the store what core::long_queue needs to know, and tells it what was dropped.
+//
+// Its owner decides when to read and when to free memory, and finishes the stored messages that it
+// gets, also those in core::tally::finished. Everything runs on the owner's reactor.
+//
+//   auto b = std::make_shared<backlog>(node, queue);
+//   b->attach(home, [](const backlog::answer& a) { take(a(tally)); });
+//   b->add(std::move(delivery));  b->let_go(50);
+//   take(b->read(500, tally));  b->write();
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string_view>
+#include <vector>
+
+#include "broker/core/long_queue.hpp"
+#include "broker/core/outgoing.hpp"
+#include "broker/routing/node_context.hpp"
+
+namespace dunlin {
+
+class backlog : public std::enable_shared_from_this<backlog> {
+ public:
+  using reason = uint64_t core::tally::*;
+  using topic_filter = std::function<bool(std::string_view topic)>;
+
+  struct result {
+    std::vector<core::delivery> messages = {};  // which have left the backlog
+    size_t maybe_sent = 0;  // so many of the first ones, before the node started
+    size_t unreadable = 0;
+    bool can_read = false, can_let_go = false;  // the answer that was due for that has come
+  };
+  // An answer of the store. The owner has to call it at once.
+  using answer = std::function<result(core::tally&)>;
+
+  backlog(routing_context& n, uint64_t queue) : node_(n), queue_(queue) {}
+  // Before anything that asks the store.
+  void attach(net::reactor& home, std::function<void(const answer&)> owner) {
+    home_ = &home;
+    owner_ = std::move(owner);
+  }
+
+  const core::long_queue& waiting() const { return waiting_; }
+  core::amount length() const { return {waiting_.size(), waiting_.bytes()}; }
+  core::amount expired() const;  // of the first ones
+  uint64_t expires_ms(const core::long_queue::stored& s) const { return s.expires_ms(clock_ms()); }
+  // The receiver may have got so many of the first messages before the node started.
+  size_t maybe_sent() const { return maybe_sent_; }
+  void set_maybe_sent(size_t messages) { maybe_sent_ = messages; }
+  // Copies of the first messages. Calls `done` on any thread.
+  using peeked = std::function<void(const std::vector<core::delivery>&)>;
+  void peek(size_t most, const peeked& done) const;
+
+  // -- messages come --
+  void add(core::delivery&& d) { waiting_.add(std::move(d)); }
+  void restore(core::long_queue::stored&& s);  // when the node starts
+  // Frees the memory of the newest messages, if there are at least so many.
+  void let_go(size_t least);
+
+  // -- messages go --
+  // The first messages. Those that are on the disk alone come with an answer.
+  result read(size_t most, core::tally& t);
+  // Moves the messages of a shared subscription. They stay in the store.
+  void move_share(uint32_t share, backlog& to);
+
+  // -- messages that nobody gets; write() has to follow --
+  void drop_oldest(core::tally& t, reason why);  // there has to be one
+  void drop_expired(core::tally& t);             // of the first ones
+  void sweep(core::sweep_step& step, core::tally& t);
+  // Of all that waits now, the receiver gets only the topics for which f returns true.
+  void keep_only(topic_filter f);
+  // Deletes the other topics without waiting for the receiver. It reads in the background.
+  void purge(topic_filter f, core::tally& t);
+  // Tells the store which of its messages were dropped unread. Returns their names.
+  std::vector<core::long_queue::name> write();
+  // Deletes everything from the store. The backlog must end then.
+  void discard(core::tally& t);
+
+ private:
+  using names = std::vector<core::long_queue::name>;
+  struct filter {
+    size_t left = 0;  // of the first messages
+    topic_filter wants;
+  };
+  struct purge_scan;
+
+  int64_t clock_ms() const { return node_.disk->clock_ms(); }
+  result pass_on(std::vector<core::delivery> all, core::tally& t);
+  void drop_unread(const names& all, core::tally& t, reason why);
+  void note_gone(size_t place, size_t messages);
+  void note_gone(const std::vector<size_t>& rising_places);
+  void continue_purge(const std::shared_ptr<purge_scan>& scan, core::tally& t);
+  // Makes the callback for the store. f(its argument, tally) becomes an answer, unless the backlog
+  // has ended by then.
+  template <class Argument, class F>
+  std::function<void(Argument)> later(F f);
+
+  routing_context& node_;
+  const uint64_t queue_;
+  net::reactor* home_ = nullptr;
+  std::function<void(const answer&)> owner_;
+  core::long_queue waiting_;
+  size_t maybe_sent_ = 0;
+  std::vector<filter> filters_;
+  names dropped_;  // since the last write()
+};
+
+// Those of the stored sessions on this reactor. Null: the node's sessions have none.
+store::node_store::queues* session_backlogs(routing_context& n, const net::reactor& home);
+
+}  // namespace dunlin

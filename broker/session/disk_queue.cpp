@@ -1,0 +1,309 @@
+#include "broker/session/disk_queue.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/log.hpp"
+#include "broker/routing/queues/directory.hpp"
+#include "broker/session/base.hpp"
+#include "broker/session/deliveries.hpp"
+#include "broker/session/expiry_sweep.hpp"
+#include "broker/session/queue_watch.hpp"
+
+namespace dunlin {
+namespace {
+
+constexpr size_t front_messages = 500;
+// While the client is connected, it mostly takes the newest messages soon.
+constexpr size_t in_memory_connected = 5000, in_memory_offline = 50;
+// Saturated workers always have a long queue, which would cost them a read for each message.
+constexpr uint64_t in_memory_worker_bytes = 16 << 20;
+constexpr uint64_t large_bytes = 256 << 10;  // see receiver_status::large_queue
+
+// Null: the session cannot have a backlog.
+store::node_store::queues* queues_of(session_base& s) {
+  return s.status().is_stored() ? session_backlogs(s.node(), s.home()) : nullptr;
+}
+
+struct session_backlog : backlog {
+  using backlog::backlog;
+  std::vector<std::function<void()>> when_empty;
+};
+
+backlog* find_backlog(session_base& s) {
+  const auto* all = queues_of(s);
+  if (!all) return nullptr;
+  const auto found = all->find(s.status().queue);
+  return found == all->end() ? nullptr : found->second.get();
+}
+
+std::vector<std::function<void()>>& when_empty(backlog* b) {
+  return static_cast<session_backlog*>(b)->when_empty;
+}
+
+struct room {
+  size_t messages = 0;
+  uint64_t bytes = 0;
+};
+// What expired messages in front take. They go when the client is back.
+room taken_by_expired(const core::outgoing& o, uint64_t now_ms) {
+  room r;
+  o.for_each_from(o.end_sequence() - o.first_sequence(), [&](const core::delivery& d, auto, bool) {
+    if (!d.msg->expired(now_ms)) return false;
+    ++r.messages;
+    r.bytes += d.msg->footprint();
+    return true;
+  });
+  return r;
+}
+
+// Loans do not count: a busy group replaces each one, and the backlog would never be read.
+bool has_queued(session_base& s, size_t messages) {
+  const core::outgoing& o = s.state().to_client;
+  if (o.queued_messages() < messages) return false;
+  if (!s.state().shares() || !s.node().queues || s.node().queues->is_empty()) return true;
+  o.for_each_from(o.end_sequence() - o.first_sequence(), [&](const core::delivery& d, auto, bool) {
+    return core::is_loan(d.share) || --messages > 0;
+  });
+  return messages == 0;
+}
+
+}  // namespace
+
+const core::long_queue& waiting_on_disk(session_base& s) {
+  static const core::long_queue none;
+  const backlog* b = find_backlog(s);
+  return b ? b->waiting() : none;
+}
+
+core::amount expired_on_disk(session_base& s) {
+  const backlog* b = find_backlog(s);
+  return b ? b->expired() : core::amount{};
+}
+
+disk_queue::disk_queue(session_base& s, deliveries& d)
+    : session_(s), deliveries_(d), rest_(find_backlog(s)) {}
+
+void disk_queue::peek(size_t most, const backlog::peeked& done) const {
+  rest_ ? rest_->peek(most, done) : done({});
+}
+
+void disk_queue::begin() {
+  const uint64_t queue = session_.status().queue;
+  auto& made = (*queues_of(session_))[queue];
+  made = std::make_shared<session_backlog>(session_.node(), queue);
+  rest_ = made.get();
+  // The backlog ends before its session does.
+  rest_->attach(session_.home(), [&s = session_, &d = deliveries_](const backlog::answer& a) {
+    const auto alive = caf::actor_cast<session_actor>(&s);
+    disk_queue(s, d).take_answer(a);
+  });
+}
+
+void disk_queue::end() {
+  const auto waiting = std::move(when_empty(rest_));
+  queues_of(session_)->erase(session_.status().queue);
+  rest_ = nullptr;
+  // One that moves is all in memory now, and counts as large until it has gone.
+  if (waiting.empty()) session_.status().large_queue.store(false, std::memory_order_relaxed);
+  for (const auto& f : waiting) f();
+}
+
+void disk_queue::write() {
+  for (const core::long_queue::name& n : rest_->write())
+    if (n.share) session_.node().share_drops.add(n.share, 1);
+}
+
+void disk_queue::end_if_empty() {
+  if (!rest_) return;
+  write();
+  if (rest_->waiting().empty()) end();
+}
+
+void disk_queue::take_answer(const backlog::answer& a) {
+  if (!rest_) return;
+  core::tally t;
+  backlog::result r = a(t);
+  const bool can_read = r.can_read, can_let_go = r.can_let_go;
+  give(std::move(r), t);
+  end_if_empty();
+  if (can_let_go) let_go();  // more may have come meanwhile
+  if (!can_read) return;
+  refill();
+  deliveries_.pump();
+  deliveries_.update_flow();
+  session_.end_call();
+}
+
+void disk_queue::restore(std::span<core::long_queue::stored> all, size_t sent) {
+  if (all.empty()) return;
+  begin();
+  rest_->set_maybe_sent(std::min(sent, all.size()));
+  uint64_t expiry_ms = mqtt::message::never;
+  for (const auto& s : all) expiry_ms = std::min(expiry_ms, rest_->expires_ms(s));
+  expiry_sweep::watch(session_, expiry_ms);
+  for (core::long_queue::stored& s : all) rest_->restore(std::move(s));
+  note_size();
+}
+
+void disk_queue::note_size() {
+  if (rest_->length().bytes > large_bytes)
+    session_.status().large_queue.store(true, std::memory_order_relaxed);
+}
+
+// -- new messages -------------------------------------------------------------
+
+// None when the node is short of memory.
+size_t disk_queue::in_memory_max() const {
+  return session_.node().guard.kept.is_short() ? 0 : front_messages;
+}
+
+// core::outgoing would drop what exceeds its limits, though a long queue has room for it.
+bool disk_queue::leaves_in_front(size_t size, const core::outgoing::limits& l) {
+  const core::outgoing& first = session_.state().to_client;
+  const uint64_t bytes = first.queued_bytes() + size;
+  if (first.queued_messages() >= in_memory_max() || bytes > l.memory_max) return false;
+  const bool fits = bytes + left_bytes_ <= std::min(l.bytes_max, l.memory_max);
+  left_bytes_ += size;
+  return fits || !session_.node().disk_space().has_long_queues();
+}
+
+bool disk_queue::take(core::delivery& d, const core::outgoing::limits& l, uint64_t now_ms,
+                      core::tally& t) {
+  const core::outgoing& first = session_.state().to_client;
+  if (!d.stored || !(rest_ || queues_of(session_))) return false;
+  // A cluster has no queues to which the session could hand its shared messages over.
+  if (d.share && (core::is_loan(d.share) || !session_.node().queues)) return false;
+  const size_t size = d.msg->footprint();
+  if (!rest_ && leaves_in_front(size, l)) return false;
+  ++t.queued;
+  const auto is_full = [&](const room& gone) {
+    // The session's own backlog takes no room from its groups.
+    core::amount length;
+    if (rest_) length = d.share ? rest_->waiting().of_share(d.share) : rest_->length();
+    length +=
+        {first.queued_messages() + 1 - gone.messages, first.queued_bytes() + size - gone.bytes};
+    return (length - deliveries_.base()).exceeds({l.messages_max, l.bytes_max}) &&
+           !session_.node().disk_space().takes(length);
+  };
+  if (rest_ && is_full({})) {
+    rest_->drop_expired(t);
+    write();
+  }
+  const bool full = is_full({}) && is_full(taken_by_expired(first, now_ms));
+  // Otherwise the message leaves the memory before its publisher hears of it.
+  const bool no_memory = rest_ && rest_->waiting().bytes_in_memory() + size > l.memory_max &&
+                         session_.storage().refuses_messages();
+  uint64_t core::tally::*end = nullptr;
+  if (d.msg->expired(now_ms))
+    end = &core::tally::expired;
+  else if (!d.exempt && (full || no_memory))
+    end = full ? &core::tally::queue_full : &core::tally::memory_full;
+  if (end) {
+    t.drop(d, end);
+    t.finished.push_back({std::move(d.msg), d.share});
+    return true;
+  }
+  if (!rest_) begin();
+  t.expiry_ms = std::min(t.expiry_ms, d.msg->expires_ms());
+  rest_->add(std::move(d));
+  return true;
+}
+
+void disk_queue::take(std::vector<core::delivery>& all, const core::outgoing::limits& l,
+                      core::tally& t) {
+  const uint64_t now_ms = session_.home().now_ms();
+  std::erase_if(all, [&](core::delivery& d) { return take(d, l, now_ms, t); });
+  let_go();
+}
+
+void disk_queue::drop_oldest(core::tally& t) {
+  if (!rest_) return;
+  const size_t before = rest_->length().messages;
+  rest_->drop_expired(t);
+  if (rest_->length().messages == before) rest_->drop_oldest(t, &core::tally::queue_full);
+  end_if_empty();
+}
+
+void disk_queue::sweep(core::sweep_step& step, core::tally& t) {
+  if (rest_) rest_->sweep(step, t);
+  end_if_empty();
+}
+
+void disk_queue::let_go() {
+  if (!rest_) return;
+  note_size();
+  const bool connected = session_.connection() != nullptr;
+  const guard::kept_memory& kept = session_.node().guard.kept;
+  const bool at_once =
+      kept.is_short() || rest_->waiting().bytes_in_memory() > kept.queue_max(connected);
+  const bool is_of_busy_worker = connected && rest_->waiting().has_shared() &&
+                                 rest_->waiting().bytes_in_memory() < in_memory_worker_bytes;
+  if (is_of_busy_worker && !at_once) return;
+  rest_->let_go(at_once ? 1 : connected ? in_memory_connected : in_memory_offline);
+}
+
+// -- messages for the client --------------------------------------------------
+
+void disk_queue::refill() {
+  if (!rest_) return;
+  queue_watch* watch = deliveries_.watch();
+  const size_t page = !watch || session_.node().guard.kept.is_short()
+                          ? front_messages
+                          : std::max<size_t>(front_messages, watch->pace().ahead());
+  const bool takes_all = !when_empty(rest_).empty();
+  if (!takes_all && has_queued(session_, page / 2)) return;
+  core::tally t;
+  give(rest_->read(takes_all ? ~size_t{0} : page, t), t);
+  end_if_empty();
+}
+
+void disk_queue::give(backlog::result r, core::tally& t) {
+  core::outgoing& to = session_.state().to_client;
+  for (size_t i = 0; i < r.messages.size(); ++i) {
+    // A shared message stays unsent, so that it can still return to its group.
+    const bool again = i < r.maybe_sent && !r.messages[i].share && to.queued_messages() == 0;
+    to.restore(std::move(r.messages[i]), core::outgoing::stage::published, again);
+  }
+  if (r.unreadable > 0)
+    log::error("messages_unreadable",
+               {{"client_id", session_.client_id()}, {"messages", r.unreadable}});
+  if (t.expired + t.refused + t.queue_full + t.session_ended > 0 || r.can_let_go)
+    deliveries_.count(t);
+}
+
+void disk_queue::keep_only(backlog::topic_filter f) {
+  if (rest_) rest_->keep_only(std::move(f));
+}
+
+void disk_queue::purge(backlog::topic_filter f) {
+  if (!rest_) return;
+  core::tally t;
+  rest_->purge(std::move(f), t);
+  deliveries_.count(t);
+  end_if_empty();
+}
+
+void disk_queue::take_shared(uint32_t share, backlog& to) {
+  if (rest_) rest_->move_share(share, to);
+  end_if_empty();
+}
+
+bool disk_queue::when_all_is_in_memory(std::function<void()> f) {
+  if (!rest_) return false;
+  when_empty(rest_).emplace_back([] {});  // makes refill() take everything
+  refill();
+  if (rest_) when_empty(rest_).back() = std::move(f);
+  return rest_ != nullptr;
+}
+
+void disk_queue::clear(core::tally& t, bool stays_on_disk) {
+  if (!rest_) return;
+  if (stays_on_disk)
+    t.session_ended += rest_->length().messages;
+  else
+    rest_->discard(t);
+  end();
+}
+
+}  // namespace dunlin
