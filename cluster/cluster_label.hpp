@@ -8,7 +8,7 @@
 namespace dunlin::cluster {
 
 inline std::string label_with_database(const std::string& name, const std::string& database_id) {
-  return name + " (postgresql " + database_id + ')';
+  return name + " (postgresql " + database_id.substr(0, 12) + ')';
 }
 
 // Whether the label is that of a cluster with this name and any database.

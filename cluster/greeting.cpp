@@ -73,6 +73,7 @@ class greeting final : public net::consumer {
     h.set_cluster(self_.cluster);
     *h.mutable_node() = self_.node;
     h.set_nonce(new_nonce());
+    if (!self_.process.empty()) h.set_process(self_.process);
   }
 
   void on(proto::Hello& h) {
@@ -82,6 +83,12 @@ class greeting final : public net::consumer {
       log::error(
           "refused_by_node",
           {{"node", h.node().name()}, {"address", connection_->peer()}, {"why", h.refusal()}});
+      if (!common_secret(h)) {  // the members of a refusal can end this process
+        h.clear_members();
+        h.clear_later_has_ended();
+      }
+      if (challenge_.has_cluster()) h.set_cluster(challenge_.cluster());
+      if (challenge_.has_stage()) h.set_stage(challenge_.stage());
       return fail(h);
     }
     if (const std::string why = fault_of(h); !why.empty()) return refuse(h, why);
@@ -165,10 +172,7 @@ class greeting final : public net::consumer {
 
 }  // namespace
 
-void greet_caller(const identity& self, net::connection_ptr c, greeted done,
-                  proto::Hello::Stage stage) {
-  proto::Hello ours;
-  ours.set_stage(stage);
+void greet_caller(const identity& self, net::connection_ptr c, proto::Hello ours, greeted done) {
   new greeting(self, std::move(c), prover::listening, std::move(ours), std::move(done), {});
 }
 

@@ -3,14 +3,14 @@
 
 #include <memory>
 
+#include "broker/api/config_comparison.hpp"
 #include "broker/api/handle_grants.hpp"
-#include "broker/api/role_watch.hpp"
 
 namespace dunlin::api {
 
 inline void watch_other_nodes(const std::shared_ptr<node_provider>& p, const router& routes,
                               const catalog_ptr& c) {
-  watch_roles(p, routes);
+  compare_configurations(p, routes);
   watch_external_grants(p, c);
 }
 

@@ -32,6 +32,8 @@ void fill(const operate::member_facts& from, ClusterNode& to) {
   to.set_since_ms(static_cast<double>(from.since_ms));
   to.set_reachable(from.reachable);
   to.set_other_roles(from.other_roles);
+  to.set_other_rules(from.other_rules);
+  to.set_other_groups(from.other_groups);
   to.set_lacks_rules(from.is_too_old);
   to.set_lacks_grants(from.lacks_grants);
   if (from.link) fill(*from.link, *to.mutable_link());
@@ -45,6 +47,11 @@ Cluster describe_cluster(const operate::cluster_facts& f, int64_t now_ms) {
   c.set_now_ms(static_cast<double>(now_ms));
   fill(f.self, *c.mutable_self());
   for (const auto& m : f.others) fill(m, *c.add_others());
+  for (const auto& m : f.unlinked) {
+    ClusterNode& n = *c.add_unlinked();
+    n.set_name(clean(m.name));
+    n.set_address(clean(m.address));
+  }
   for (const auto& a : f.absent_seeds) c.add_absent_seeds(clean(a));
   for (const auto& r : f.refusals) {
     auto& refusal = *c.add_refusals();

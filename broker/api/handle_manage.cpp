@@ -125,11 +125,11 @@ void list_connectors(const node_provider& p, const request&, const respond& done
   done(json_response(out));
 }
 
-void show_configuration(const node_provider& p, const request&, const respond& done) {
+void show_configuration(const node_provider& p, const request& r, const respond& done) {
   const auto in_force = p.configuration();
   Configuration out;
   out.set_file(clean(in_force->file));
-  for (const auto& s : list_settings(*in_force)) {
+  for (const auto& s : list_settings(*in_force, r.text("prefix"))) {
     Setting& to = *out.add_settings();
     to.set_key(clean(s.key));
     to.set_value(clean(s.value));
@@ -200,7 +200,8 @@ void add_manage(router& r, const std::shared_ptr<const node_provider>& p) {
       .describe<Listeners>("The listeners; with cluster=true those of all nodes.")
       .query({param::whole_cluster()});
   r.add("GET", "/api/v1/config", right::operate, with(p, show_configuration))
-      .describe<Configuration>("The active configuration.");
+      .describe<Configuration>("The active configuration.")
+      .query({param::text("prefix").about("Only the keys that begin with this.")});
   r.add("GET", "/api/v1/roles", right::read, with(p, list_roles))
       .describe<AccessRoles>("The roles of clients.");
   r.add("GET", "/api/v1/keys", right::administer, with(p, list_keys))

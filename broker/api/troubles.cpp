@@ -110,10 +110,20 @@ void look_at(const Cluster& c, Troubles& to) {
           "node " + n.name() +
               (n.standing() == "alive" ? " cannot be reached" : " is " + n.standing()),
           "see `dunlin cluster status`");
-  for (const auto& n : c.others())
-    if (n.other_roles())
-      add(to, "node " + n.name(), "node " + n.name() + " has different roles than this node",
-          "give all nodes the same access.roles, and reload them");
+  for (const auto& n : c.unlinked())
+    add(to, "node " + n.name(),
+        "node " + n.name() + " uses the database, but has no link to this node",
+        "check that " + n.address() +
+            " is its address (cluster.advertise), and see `dunlin cluster status`");
+  for (const auto& n : c.others()) {
+    const auto differs = [&](const std::string& what, const std::string& key) {
+      add(to, "node " + n.name(), "node " + n.name() + " has different " + what + " than this node",
+          "give all nodes the same " + key + ", and reload them");
+    };
+    if (n.other_roles()) differs("roles", "access.roles");
+    if (n.other_rules()) differs("rules", "rules");
+    if (n.other_groups()) differs("groups", "topics.shared_groups");
+  }
 }
 
 }  // namespace

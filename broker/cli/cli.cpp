@@ -70,7 +70,10 @@ void print_summary(const loaded_config& c) {
   std::string servers = v.rocketmq().endpoint();
   for (const auto& one : v.rocketmq().name_servers())
     servers += (servers.empty() ? "" : ", ") + one;
-  std::cout << "  queue: " << (servers.empty() ? "embedded" : "RocketMQ at " + servers) << '\n';
+  if (!servers.empty())
+    std::cout << "  queue: RocketMQ at " << servers << '\n';
+  else if (!v.has_cluster())  // the rules of a cluster cannot use the embedded queue
+    std::cout << "  queue: embedded\n";
   for (const auto& r : v.rules()) {
     const std::string topic = rule_selection(r, r.type() == proto::Rule::STATUS);
     std::cout << "  rule: " << r.id() << ", "

@@ -74,6 +74,12 @@ std::string hint(const api::ClusterNode& n, const api::ClusterNode& self) {
     return name +
            " has different roles, so a client's permissions depend on where it connects: give all "
            "nodes the same access.roles, and reload them";
+  if (n.other_rules())
+    return name +
+           " has different rules, so what a backend gets depends on where a client connects: give "
+           "all nodes the same rules, and reload them";
+  if (n.other_groups())
+    return name + " has different groups: give all nodes the same topics.shared_groups";
   return {};
 }
 
@@ -91,6 +97,11 @@ std::string cluster_text(const api::Cluster& c) {
   for (const auto& r : c.refusals())
     hints += "Hint: the node at " + printable(r.address()) +
              " does not accept this one: " + printable(r.why()) + ". Correct the configuration\n";
+  for (const auto& n : c.unlinked())
+    hints += "Hint: " + printable(n.name()) +
+             " uses the database, but has no link to this node: check that " +
+             printable(n.address()) +
+             " is its address (cluster.advertise) and that no firewall blocks it\n";
   const bool alone =
       std::none_of(c.others().begin(), c.others().end(),
                    [](const api::ClusterNode& n) { return n.standing() == "alive"; });

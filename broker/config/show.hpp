@@ -16,6 +16,7 @@ struct shown_setting {
   std::string value;   // as it stands in the file: "\"127.0.0.1:8080\""
   std::string origin;  // "default", "dunlin.yaml:5:43", "--set"
 };
-std::vector<shown_setting> list_settings(const loaded_config& c);
+// Only the keys that begin with `prefix`.
+std::vector<shown_setting> list_settings(const loaded_config& c, const std::string& prefix = {});
 
 }  // namespace dunlin

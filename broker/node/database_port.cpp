@@ -1,5 +1,6 @@
 #include "broker/node/database_port.hpp"
 
+#include <absl/strings/str_cat.h>
 #include <absl/strings/str_join.h>
 
 #include <algorithm>
@@ -7,6 +8,7 @@
 #include <future>
 #include <map>
 #include <set>
+#include <thread>
 #include <utility>
 
 #include "base/log.hpp"
@@ -52,10 +54,11 @@ shared_items::apply into_bans(guard::bans& list) {
   };
 }
 
-std::vector<other_nodes::registration> registered_others(const postgresql::cluster_view& view) {
-  std::vector<other_nodes::registration> all;
-  for (const postgresql::node_row& row : view.nodes)
-    if (row.id != view.self && !row.expelled) all.push_back({row.name, row.address});
+std::vector<roster::row> to_roster(const std::vector<postgresql::node_row>& nodes) {
+  std::vector<roster::row> all;
+  all.reserve(nodes.size());
+  for (const postgresql::node_row& n : nodes)
+    all.push_back({n.process, n.name, n.address, n.beat, n.expelled});
   return all;
 }
 
@@ -80,10 +83,7 @@ inbox::failure_handler disconnect_failed(node_context& n) {
 postgresql::database::options database_port::options_of(const proto::Config& c) {
   postgresql::cluster_identity own = identity_of(c);
   own.check_protections = [this](const auto& of_cluster) { return check_protections(of_cluster); };
-  if (c.has_cluster()) {
-    own.awaits_restore = [this] { await_restore(); };
-    own.check_seeds = [this] { return check_seeds(); };
-  }
+  own.judge = [this](const auto& found, bool is_first) { return judge(found, is_first); };
   return {.to = {c.store().postgresql().url(), c.store().postgresql().password_file()},
           .node_name = c.node().name(),
           .bytes_max = c.store().postgresql().bytes_max(),
@@ -199,29 +199,49 @@ absl::Status database_port::check_protections(const postgresql::protections& of_
   return refusal_;
 }
 
-// On the database's thread. start_cluster() reports an error of the listener.
-void database_port::await_restore() {
+// On the database's thread.
+std::optional<seed_probe::verdict> database_port::ask_seeds(const postgresql::database_use& found,
+                                                            bool is_first_reading) {
+  if (!started_.values.has_cluster()) return seed_probe::verdict{};
   core_runs_.wait();
-  node_.others()->await_restore();
-  node_.listen_for_nodes().IgnoreError();
+  const auto verdict = std::make_shared<std::promise<std::optional<seed_probe::verdict>>>();
+  auto decided = verdict->get_future();
+  node_.others()->ask_about_database({.id = found.is_used ? found.id : "",
+                                      .nodes = to_roster(found.nodes),
+                                      .awaits_restore = !found.replaced.empty(),
+                                      .is_first_reading = is_first_reading},
+                                     [verdict](const auto& v) { verdict->set_value(v); });
+  // The seeds ask this node too. start_cluster() reports an error of the listener.
+  if (!found.is_used || !found.replaced.empty()) node_.listen_for_nodes().IgnoreError();
+  return decided.get();
 }
 
 // The same.
-absl::Status database_port::check_seeds() {
-  using objections = std::vector<seed_probe::objection>;
-  core_runs_.wait();
-  const auto verdict = std::make_shared<std::promise<objections>>();
-  auto decided = verdict->get_future();
-  node_.others()->ask_to_use_empty_database(
-      [verdict](const objections& all) { verdict->set_value(all); });
-  node_.listen_for_nodes().IgnoreError();
-  const objections all = decided.get();
-  if (all.empty()) return absl::OkStatus();
-  return absl::UnavailableError(
-      "the database is empty, and the other nodes refuse this one: the seed at " + all[0].address +
-      (all[0].awaits_restore ? " waits for a restore" : " uses another database") +
-      "; restore the backup or correct store.postgresql.url. To start without sessions, stop all "
-      "nodes: scale to 0, then up");
+std::optional<absl::Status> database_port::judge(const postgresql::database_use& found,
+                                                 bool is_first_reading) {
+  constexpr std::chrono::milliseconds read_every{50};
+  const auto seeds = ask_seeds(found, is_first_reading);
+  if (!seeds) {
+    std::this_thread::sleep_for(read_every);
+    return std::nullopt;
+  }
+  const bool is_replaced = !found.replaced.empty();
+  if (!is_replaced && seeds->objections.empty()) return absl::OkStatus();
+  // The node passes on the wait, unless an operator has ended it here by deleting the file.
+  has_awaited_restore_ |= is_replaced;
+  if (seeds->awaits_restore && !has_awaited_restore_)
+    guard::replace_file(id_file_, std::string(postgresql::unknown_database_id) + '\n')
+        .IgnoreError();
+  std::string why = is_replaced || found.is_used ? found.replaced : "the database is empty";
+  if (!seeds->objections.empty())
+    absl::StrAppend(&why, why.empty() ? "" : ", and ",
+                    "the other nodes refuse this one: the seed at ", seeds->objections[0].address,
+                    " ", seeds->objections[0].why);
+  if (!is_replaced && !seeds->awaits_restore)
+    return absl::UnavailableError(why + "; correct store.postgresql.url");
+  return absl::UnavailableError(absl::StrCat(
+      why, "; restore the backup or correct store.postgresql.url. To start without sessions, ",
+      seeds->nobody_serves ? "scale to 0, then up, or " : "", "on each node delete ", id_file_));
 }
 
 void database_port::reloaded(const loaded_config& now) {
@@ -251,8 +271,13 @@ absl::StatusOr<bool> database_port::await_first_lease() {
   guard::replace_file(id_file_, id + '\n').IgnoreError();
   if (!others) return true;
   // Nodes without this database share no authority with this one, so they must refuse each other.
-  others->use_database(id.substr(0, 12));
-  others->set_registered(registered_others(database_.view()));
+  const postgresql::cluster_view view = database_.view();
+  others->use_database(
+      {.id = id,
+       .process = std::ranges::find(view.nodes, view.self, &postgresql::node_row::id)->process,
+       .has_lease = [this] { return database_.has_lease(); },
+       .read_nodes = [this] { database_.beat_now(); }});
+  others->set_registered(to_roster(view.nodes));
   return true;
 }
 
@@ -269,7 +294,7 @@ void database_port::follow() {
 void database_port::watch_nodes(const postgresql::cluster_view& view) {
   other_nodes* others = node_.others();
   if (!others) return;
-  others->set_registered(registered_others(view));
+  others->set_registered(to_roster(view.nodes));
   std::map<std::string, int32_t> live;  // the latest process of each name
   for (const postgresql::node_row& row : view.nodes) {
     if (row.expelled) others->report(row.name, report_expulsion{row.id});

@@ -11,6 +11,7 @@
 #include <latch>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -60,8 +61,9 @@ class database_port {
  private:
   postgresql::database::options options_of(const proto::Config& c);
   absl::Status check_protections(const postgresql::protections& of_cluster);
-  void await_restore();
-  absl::Status check_seeds();
+  std::optional<seed_probe::verdict> ask_seeds(const postgresql::database_use& found,
+                                               bool is_first_reading);
+  std::optional<absl::Status> judge(const postgresql::database_use& found, bool is_first_reading);
   void write_through();
   void watch_nodes(const postgresql::cluster_view& view);
 
@@ -70,7 +72,8 @@ class database_port {
   const loaded_config& started_;
   std::latch core_runs_{1};  // counted down by await_first_lease()
   std::mutex mutex_;
-  absl::Status refusal_;  // by check_protections()
+  absl::Status refusal_;              // by check_protections()
+  bool has_awaited_restore_ = false;  // belongs to the database's thread
   postgresql::database database_;
   const std::string id_file_;
   database_status status_;

@@ -36,6 +36,8 @@ struct member_facts {
   bool expelled = false;                // dead or left, and no longer registered in the database
   bool is_too_old = false;              // it is older than 0.8
   bool lacks_grants = false;            // it ignores the stored grants of external users
+  bool other_rules = false;             // the rules of its configuration differ
+  bool other_groups = false;            // its topics.shared_groups differ
 };
 
 // The node at this address and the one that tells it do not accept each other.
@@ -50,6 +52,7 @@ struct cluster_facts {
   std::vector<member_facts> others = {};  // by name
   std::vector<refusal_facts> refusals = {};
   std::vector<std::string> absent_seeds = {};  // addresses where no node answers
+  std::vector<member_facts> unlinked = {};     // they use the database, but this node hears nothing
 };
 
 }  // namespace dunlin::operate

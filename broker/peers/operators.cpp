@@ -69,13 +69,13 @@ void other_nodes::describe(std::function<void(operate::cluster_facts)> done) {
     };
     for (const auto& [address, r] : refusals_)
       if (!r.why.empty() && !is_down(address)) q->facts.refusals.push_back({address, r.why});
-    if (early_stage_ == proto::Hello::EMPTY_DATABASE)
-      for (const auto& o : probe_.objections())
-        q->facts.refusals.push_back(
-            {o.address,
-             o.awaits_restore
-                 ? awaits_restore_text
-                 : "it uses another database than the empty one of store.postgresql.url"});
+    for (const auto& o : probe_.objections())
+      q->facts.refusals.push_back(
+          {o.address, std::string("it ") + o.why + " (see store.postgresql.url)"});
+    for (const roster::row& r : roster_.established(now_ms()))
+      if (const auto other = others_.find(r.name);
+          r.name != self_.node.name() && (other == others_.end() || !other->second.is_heard()))
+        q->facts.unlinked.push_back({r.name, r.address});
     q->facts.absent_seeds.assign(absent_.begin(), absent_.end());
     for (const cluster::member& m : all) {
       auto& f = q->facts.others.emplace_back(facts_of(m.process));

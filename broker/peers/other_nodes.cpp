@@ -9,20 +9,13 @@
 #include "base/log.hpp"
 #include "broker/routing/cluster/hook.hpp"
 #include "broker/routing/inbox_gate.hpp"
-#include "cluster/cluster_label.hpp"
 #include "cluster/frame.hpp"
 
 namespace dunlin {
 namespace {
 
-// A node that refuses this one is asked again after this time.
-constexpr uint64_t refused_for_ms = 30'000;
-constexpr uint64_t refused_for_database_ms = 5'000;  // while this node is not ready
 constexpr char no_greeting[] =
     "it closes the connection without a handshake (is cluster.tls the same on both nodes?)";
-constexpr char too_old_text[] =
-    "runs version 0.7 or earlier, which this version does not support; upgrade all nodes to 0.8 "
-    "first";
 
 proto::Member member_of(const other_nodes::options& o) {
   proto::Member m;
@@ -170,6 +163,7 @@ void other_nodes::tick() {
   if (node_.inboxes)
     node_.inboxes->reachable_peers =
         std::ranges::count_if(others_, [](const auto& o) { return o.second.is_heard(); });
+  settle_unconfirmed();
   ask_for_backlogs();
   update_ready();
   if (asking_ == 0 && now_ms() >= next_find_ms_) find();
@@ -179,7 +173,8 @@ void other_nodes::tick() {
 // -- finding other nodes ------------------------------------------------------
 
 void other_nodes::find() {
-  next_find_ms_ = now_ms() + (is_ready() ? find_every_ms : tick_ms);
+  const bool hurries = !is_ready() && !(database_ && progress_ == progress::refused);
+  next_find_ms_ = now_ms() + (hurries ? tick_ms : find_every_ms);
   ask_registered();
   for (const std::string& seed : options_.config.seeds()) {
     ++asking_;
@@ -205,14 +200,15 @@ void other_nodes::ask_seed(const std::string& seed, const std::vector<std::strin
   for (const std::string& address : addresses) ask(address);
 }
 
-void other_nodes::use_database(const std::string& id) {
-  first().post(
-      [this, id] { self_.cluster = cluster::label_with_database(options_.config.name(), id); });
-}
-
 void other_nodes::ask_registered() {
-  for (const std::string& address : std::exchange(asked_registered_, registered_))
-    if (std::ranges::find(registered_, address) == registered_.end()) refusals_.erase(address);
+  for (const std::string& address : std::exchange(asked_registered_, registered_)) {
+    const auto has_it = [&address](const auto& all) {
+      return std::ranges::count(all, address) > 0;
+    };
+    const auto is_seed = [&has_it](const auto& seed) { return has_it(seed.second); };
+    if (!has_it(registered_) && std::ranges::none_of(seed_addresses_, is_seed))
+      refusals_.erase(address);
+  }
   for (const std::string& address : registered_) ask(address, /*is_seed=*/false);
 }
 
@@ -226,7 +222,9 @@ bool other_nodes::is_known(const std::string& address) const {
 
 // Asks the node at this address who the others are.
 void other_nodes::ask(const std::string& address, bool is_seed) {
-  if (is_known(address) || (is_seed && is_expelled_seed(address))) {
+  // A known node may have begun to serve, which can outweigh a refusal.
+  const bool asks_known = database_ && progress_ == progress::refused;
+  if ((is_known(address) && !asks_known) || (is_seed && is_expelled_seed(address))) {
     absent_.erase(address);
     refusals_.erase(address);
     return;
@@ -242,46 +240,48 @@ void other_nodes::ask(const std::string& address, bool is_seed) {
       return;
     }
     absent_.erase(address);
-    proto::Hello question;
+    proto::Hello question = begin_hello();
     question.set_introduction(true);
     cluster::greet_called(
         self_, std::move(c), std::move(question),
         [this, address, is_seed](const net::connection_ptr& greeted, const proto::Hello& theirs,
                                  const proto::Hello&) {
           --asking_;
-          refusals_.erase(address);
           if (cluster::is_early(theirs)) return note_early_stage(address, theirs, is_seed);
-          if (theirs.has_refusal())
-            note_refusal(address, theirs);
-          else if (!greeted)
-            refusals_[address] = {now_ms() + find_every_ms, no_greeting};
-          if (!greeted) return;
+          if (!greeted)
+            return note_refusal(address, theirs,
+                                theirs.has_refusal() ? theirs.refusal() : no_greeting);
           greeted->close();
-          if (theirs.node().name() == self_.node.name())  // it is this node
-            refusals_[address] = {.until_ms = ~0ull};
-          meet(theirs);
+          note_introduction(address, theirs);
         });
   });
 }
 
-void other_nodes::note_refusal(const std::string& address, const proto::Hello& theirs) {
-  const std::string &name = options_.config.name(), &label = theirs.cluster();
-  const bool for_database = theirs.has_cluster() && label != self_.cluster &&
-                            (label == name || cluster::has_name_and_database(label, name));
-  const bool has_joined = theirs.stage() == proto::Hello::JOINED;
-  refusals_[address] = {
-      now_ms() + (for_database && !is_ready() ? refused_for_database_ms : refused_for_ms),
-      theirs.refusal(), for_database && has_joined ? ground::database : ground::other};
+void other_nodes::note_introduction(const std::string& address, const proto::Hello& theirs) {
+  ++asking_;
+  confirm(theirs, [this, address, theirs](bool is_in_database) {
+    --asking_;
+    if (!is_in_database)
+      return note_refusal(address, theirs, absl::StrCat("it ", seed_probe::copy_text));
+    refusals_.erase(address);
+    if (theirs.node().name() == self_.node.name())  // it is this node
+      refusals_[address] = {.until_ms = ~0ull};
+    meet(theirs);
+    if (const auto met = others_.find(theirs.node().name()); met != others_.end())
+      met->second.serves = theirs.stage() == proto::Hello::JOINED;
+  });
 }
 
 void other_nodes::accept(net::connection_ptr c) {
+  proto::Hello challenge = begin_hello();
+  challenge.set_stage(
+      early_stage_.value_or(is_ready() ? proto::Hello::JOINED : proto::Hello::JOINING));
   cluster::greet_caller(
-      self_, std::move(c),
+      self_, std::move(c), std::move(challenge),
       [this](net::connection_ptr greeted, const proto::Hello& theirs, proto::Hello ours) {
         if (greeted && early_stage_) return greeted->close();
-        if (greeted) join(std::move(greeted), theirs, std::move(ours));
-      },
-      early_stage_.value_or(is_ready() ? proto::Hello::JOINED : proto::Hello::JOINING));
+        if (greeted) admit(std::move(greeted), theirs, std::move(ours));
+      });
 }
 
 void other_nodes::meet(const proto::Hello& h) {
@@ -366,7 +366,7 @@ void other_nodes::act_on(const cluster::membership_effects::change& c) {
   if (e.may_be_alive) e.expelled = false;
   if (e.process.incarnation() != c.process.incarnation()) e.last_expulsion = {};
   e.process = c.process;
-  if (c.gone) e.reached = e.told = e.caught_up = e.is_too_old = false;
+  if (c.gone) e.reached = e.told = e.caught_up = e.is_too_old = e.serves = false;
   company_ = std::any_of(others_.begin(), others_.end(),
                          [](const auto& o) { return o.second.may_be_alive; });
   if (!e.actor) {
@@ -395,7 +395,7 @@ void other_nodes::look_who_is_reachable() {
   }
 }
 
-void other_nodes::tell_hindrance() const {
+std::string other_nodes::tell_hindrance() const {
   // Until all have told what they want, none has caught up.
   const auto& [name, other] = *std::ranges::min_element(others_, {}, [](const auto& o) {
     const entry& e = o.second;
@@ -407,35 +407,12 @@ void other_nodes::tell_hindrance() const {
                                ? "can that node connect to cluster.advertise of this one?"
                                : "can this node connect to cluster.advertise of that one?";
   log::warn("node_waits", {{"for", name}, {"why", why}, {"hint", hint}});
-}
-
-// Nodes with the same wrong database accept each other, so company does not outweigh a seed that
-// serves clients. Only seeds count: another cluster may have got the address of a registered node.
-std::string other_nodes::refusal_hint() const {
-  for (const auto& [name, other] : others_)
-    if (other.may_be_alive && other.is_too_old)
-      return absl::StrCat("node ", name, " ", too_old_text);
-  const std::string refused = "the other nodes refuse this one: ";
-  for (const auto& [seed, addresses] : seed_addresses_)
-    for (const std::string& address : addresses) {
-      const auto r = refusals_.find(address);
-      if (r == refusals_.end() || r->second.because == ground::other) continue;
-      return absl::StrCat(
-          refused, "the seed at ", address,
-          r->second.because == ground::restore
-              ? " waits for a restore; restore the backup, or to start without sessions, stop "
-                "all nodes (scale to 0, then up)"
-              : " does not use the same database; correct store.postgresql.url, and see "
-                "`dunlin cluster status`");
-    }
-  const auto has_reason = [](const auto& r) { return !r.second.why.empty(); };
-  if (company_ || std::ranges::none_of(refusals_, has_reason)) return {};
-  return refused + "see `dunlin cluster status`";
+  return absl::StrCat("joining the cluster, and waiting for node ", name, ": ", why, "; ", hint);
 }
 
 std::string other_nodes::why_not_ready() const {
   const std::lock_guard lock(hint_mutex_);
-  return refusal_hint_.empty() ? "joining the cluster" : refusal_hint_;
+  return hint_.empty() ? "joining the cluster" : hint_;
 }
 
 // The node does not wait for ever for a seed, which may be gone for good. But it serves nobody
@@ -444,16 +421,17 @@ void other_nodes::update_ready() {
   if (is_ready()) return;
   std::string hint = refusal_hint();
   const bool refused = !hint.empty();
-  {
-    const std::lock_guard lock(hint_mutex_);
-    refusal_hint_ = std::move(hint);
-  }
   const bool late = now_ms() > started_ms_ + patience_ms;
   const bool waits = std::ranges::any_of(others_, [](const auto& o) {
     return o.second.is_heard() && !(o.second.reached && o.second.caught_up);
   });
   const bool hindered = late && waits;
-  if (hindered && progress_ != progress::hindered) tell_hindrance();
+  if (refused && hint != hint_) log::warn("node_waits", {{"why", hint}});
+  if (hindered && !refused) hint = progress_ == progress::hindered ? hint_ : tell_hindrance();
+  {
+    const std::lock_guard lock(hint_mutex_);
+    hint_ = std::move(hint);
+  }
   progress_ = refused ? progress::refused : hindered ? progress::hindered : progress::joining;
   if (refused || waits || !has_asked_seeds()) return;
   progress_ = progress::joined;

@@ -21,6 +21,7 @@
 #include <vector>
 
 #include "broker/peers/peer.hpp"
+#include "broker/peers/roster.hpp"
 #include "broker/peers/seed_probe.hpp"
 #include "broker/routing/node_context.hpp"
 #include "cluster/greeting.hpp"
@@ -47,15 +48,19 @@ class other_nodes {
   };
   other_nodes(caf::actor_system& system, routing_context& n, options o);
 
-  // With store.sessions: postgresql; any thread. Before start(): only nodes of the database with
-  // this ID belong to the cluster.
-  void use_database(const std::string& id);
-  // The other nodes that the database has not expelled. They are asked like seeds, but nobody waits
-  // for one that does not respond. A dead node that is not among them is no longer dialed.
-  struct registration {
-    std::string name, address;
+  // -- with store.sessions: postgresql (registrations.cpp); any thread --
+  struct database_link {
+    std::string id;
+    std::string process;  // of this node's row
+    std::function<bool()> has_lease;
+    std::function<void()> read_nodes;  // causes set_registered() soon
   };
-  void set_registered(std::vector<registration> nodes);
+  // Before start(): only nodes that write to this database belong to the cluster.
+  void use_database(database_link d);
+  // All nodes in the database. Those that it has not expelled are asked like seeds, but nobody
+  // waits for one that does not respond. A dead node that is not among them is no longer dialed.
+  void set_registered(std::vector<roster::row> nodes);
+
   const std::string& address() const { return options_.address; }
 
   // Calls `done`, on any thread, when the shards have every message that the responsive nodes have
@@ -66,12 +71,18 @@ class other_nodes {
   // Another node has dialled this one.
   void accept(net::connection_ptr c);
 
-  // -- before start(), while the node cannot use its database (empty_database.cpp); any thread --
+  // -- before start(), while the node has not joined its database (joining.cpp); any thread --
   // The database does not respond. It may return empty, and the seeds then exit.
   void watch_seeds();
-  // The database is empty. After one of these two, accept() may be called.
-  void await_restore();
-  void ask_to_use_empty_database(seed_probe::verdict done);
+  struct found_database {
+    std::string id;  // empty: no node has used it
+    std::vector<roster::row> nodes;
+    bool awaits_restore = false;  // this node does, and tells callers so
+    bool is_first_reading = false;
+  };
+  using database_verdict = std::function<void(std::optional<seed_probe::verdict>)>;
+  // Without a verdict, read the database and ask again. After this, accept() may be called.
+  void ask_about_database(found_database found, database_verdict done);
 
   // -- when this node shuts down (farewell.cpp) --
   // Tells the others, so that they send no clients here. Calls `done` with the address where MQTT
@@ -113,7 +124,9 @@ class other_nodes {
   // How long a new node waits for its seeds.
   static constexpr uint64_t patience_ms = 10'000;
   static constexpr uint64_t absent_patience_ms = 2'000;  // for seeds that refuse a connection
-  static constexpr char awaits_restore_text[] = "it waits for the restore of its database";
+  static constexpr char too_old_text[] =
+      "runs version 0.7 or earlier, which this version does not support; upgrade all nodes to 0.8 "
+      "first";
 
   struct entry {
     peer_actor actor;
@@ -121,6 +134,7 @@ class other_nodes {
     bool alive = false, reachable = true;
     bool reached = false;             // this node has connected to it
     bool is_too_old = false;          // it has then shown that it is older than 0.8
+    bool serves = false;              // it was ready when this node asked it
     bool told = false;                // what its clients want
     bool asked = false;               // for what has waited on its disk
     bool caught_up = false;           // that has come
@@ -138,8 +152,13 @@ class other_nodes {
   void note_expelled(const absl::btree_set<std::string>& registered);
   bool is_expelled_seed(const std::string& address) const;
   void ask(const std::string& address, bool is_seed = true);
-  void note_refusal(const std::string& address, const proto::Hello& theirs);
-  void enter_early_stage(proto::Hello::Stage stage);
+  void note_introduction(const std::string& address, const proto::Hello& theirs);
+  void note_refusal(const std::string& address, const proto::Hello& theirs, std::string why);
+  proto::Hello begin_hello() const;
+  bool is_confirmed(const proto::Hello& h) const;
+  void confirm(const proto::Hello& h, std::function<void(bool)> done);
+  void settle_unconfirmed();
+  void admit(net::connection_ptr c, const proto::Hello& theirs, proto::Hello ours);
   void note_early_stage(const std::string& address, const proto::Hello& theirs, bool is_seed);
   std::string refusal_hint() const;
   bool is_known(const std::string& address) const;
@@ -149,7 +168,7 @@ class other_nodes {
   void act();
   void act_on(const cluster::membership_effects::change& c);
   void look_who_is_reachable();
-  void tell_hindrance() const;
+  std::string tell_hindrance() const;
   void update_ready();
   peer_events make_events();
   bool has_asked_seeds() const;
@@ -171,20 +190,29 @@ class other_nodes {
   bool knows_all_registered_ = false;  // false without a database
   size_t asking_ = 0;                  // questions to seeds without an answer
   uint64_t started_ms_ = 0, next_find_ms_ = 0;
-  // `database`: it serves the cluster's clients from another one. `restore`: it waits for one.
-  enum class ground : uint8_t { other, database, restore };
+  // By whose company a starting node may disregard a refusal.
+  enum class outweighed : uint8_t { by_any_node, by_serving_node, never };
   struct refusal {
     uint64_t until_ms = 0;  // then it is asked again
     std::string why = {};   // empty: it is this node itself
-    ground because = ground::other;
+    outweighed by = outweighed::by_any_node;
   };
   absl::btree_map<std::string, refusal> refusals_;                         // by address
   absl::btree_map<std::string, std::vector<std::string>> seed_addresses_;  // as last resolved
-  seed_probe probe_{first(), self_, options_.config, options_.dial, options_.resolve};
+  std::optional<database_link> database_;
+  roster roster_;
+  // A greeting that waits until the database shows the other node.
+  struct unconfirmed {
+    proto::Hello hello;
+    uint64_t until_ms = 0;
+    std::function<void(bool)> done;
+  };
+  std::vector<unconfirmed> unconfirmed_;
+  seed_probe probe_{first(), self_, options_.config, options_.dial, options_.resolve, roster_};
   std::optional<proto::Hello::Stage> early_stage_;  // only before start()
   bool found_database_empty_ = false;
   mutable std::mutex hint_mutex_;
-  std::string refusal_hint_;  // empty: no refusal keeps this node from becoming ready
+  std::string hint_;  // why this node is not ready; empty: it only takes its time
   enum class progress : uint8_t { joining, refused, hindered, joined };
   std::atomic<progress> progress_{progress::joining};
   std::atomic<bool> company_{false};

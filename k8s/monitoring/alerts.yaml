@@ -121,6 +121,13 @@ groups:
     annotations:
       summary: "{{ or $labels.pod $labels.instance }} has no connection with {{ $labels.node }}."
       runbook: "Compare `dunlin cluster status` at both nodes, and look for node_refused in their logs: another secret, certificate or version."
+  - alert: DunlinNodesUnlinked
+    expr: dunlin_cluster_nodes_unlinked > 0
+    for: 1m
+    labels: {severity: critical}
+    annotations:
+      summary: "{{ $value }} nodes use the database, but have no link to {{ or $labels.pod $labels.instance }}."
+      runbook: "Clean sessions miss their messages. `dunlin cluster status` shows their addresses: correct cluster.advertise or the firewall."
   - alert: DunlinNodeRefused
     expr: dunlin_cluster_refusals > 0
     for: 2m

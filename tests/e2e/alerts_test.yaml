@@ -14,6 +14,7 @@ tests:
   - {series: 'dunlin_data_size_bytes{pod="dunlin-0"}', values: 100x60}
   - {series: 'dunlin_cluster_nodes{pod="dunlin-0", standing="dead"}', values: 1x60}
   - {series: 'dunlin_peer_connected{pod="dunlin-0", node="dunlin-1"}', values: 0x60}
+  - {series: 'dunlin_cluster_nodes_unlinked{pod="dunlin-0"}', values: 1x60}
   - {series: 'dunlin_cluster_refusals{pod="dunlin-0"}', values: 2x60}
   - {series: 'dunlin_peer_backlog_bytes{pod="dunlin-0", node="dunlin-1"}', values: 0+1000000x60}
   - {series: 'dunlin_forwards_lost_total{pod="dunlin-0"}', values: 0+1x60}
@@ -54,6 +55,7 @@ tests:
     - {labels: '{alertname="DunlinDiskDamaged"}', value: 1}
     - {labels: '{alertname="DunlinNodeMissing"}', value: 1}
     - {labels: '{alertname="DunlinNodesDisconnected"}', value: 1}
+    - {labels: '{alertname="DunlinNodesUnlinked"}', value: 1}
     - {labels: '{alertname="DunlinNodeRefused"}', value: 1}
     - {labels: '{alertname="DunlinBacklogGrows"}', value: 1}
     - {labels: '{alertname="DunlinMessagesLost"}', value: 1}

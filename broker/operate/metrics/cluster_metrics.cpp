@@ -47,6 +47,9 @@ std::string render_cluster(const operate::cluster_facts& c) {
   w.family("dunlin_cluster_refusals", metric_type::gauge,
            "Seeds and registered nodes that refuse this node, for example for its database.");
   w.sample({}, static_cast<int64_t>(c.refusals.size()));
+  w.family("dunlin_cluster_nodes_unlinked", metric_type::gauge,
+           "Nodes that use the database, but have no link to this node.");
+  w.sample({}, static_cast<int64_t>(c.unlinked.size()));
   return w.take();
 }
 

@@ -29,12 +29,13 @@ def lose_database(database, node):
     node.kill9()
     recreate(database)
     node.launch_only()
-    await_unready(node, WAITS, START_OVER)
+    await_unready(node, WAITS, "database-id")
 
 
 def add_waiting_pod(pods, database):
     new = pods.launch(1)
     await_unready(new, f"the seed at {pods.seeds[0]} waits for a restore", START_OVER)
+    wait_until((new.data_dir / "database-id").exists, what="it has recorded the wait")
     assert is_untouched(database)
     return new
 
@@ -73,11 +74,38 @@ def test_old_and_new_nodes_accept_an_import(database, pods, old, make_node):
     assert resumes_session(new.start()) and resumes_session(old.start())
 
 
-def test_a_new_node_starts_over_when_the_waiting_seeds_are_gone(database, pods, old):
+def test_the_wait_outlasts_the_nodes_that_began_it(database, pods, old):
     lose_database(database, old)
     new = add_waiting_pod(pods, database)
     old.stop()
-    assert not resumes_session(new.await_ready())
+    newer = pods.launch(0)
+    await_unready(newer, f"the seed at {pods.seeds[1]} waits for a restore", START_OVER)
+    assert is_untouched(database)
+    for node in (new, newer):
+        node.stop()
+    assert not resumes_session(pods.start(0)[0])
+
+
+def test_deleting_the_file_on_each_running_node_ends_the_wait(database, pods, old):
+    lose_database(database, old)
+    new = add_waiting_pod(pods, database)
+    await_unready(new, "but a seed has used another one")
+    (new.data_dir / "database-id").unlink()
+    await_unready(new, "the database is empty, and the other nodes refuse this one")
+    (old.data_dir / "database-id").unlink()
+    for node in (old, new):
+        node.await_ready()
+
+
+def test_nobody_is_told_to_stop_a_cluster_that_serves(database, pods, postgresql_cleanup):
+    serving, moved = pods.start(0, 1)
+    empty = database.server.database()
+    postgresql_cleanup.callback(empty.drop)
+    moved.stop()
+    moved.config |= empty.config()
+    moved.launch_only()
+    await_unready(moved, WAITS, f"the seed at {pods.seeds[0]} does not use the same database")
+    assert START_OVER not in moved.log() and serving.api.ready()
 
 
 def test_a_new_node_does_not_write_while_a_seed_serves_from_another_database(
@@ -86,14 +114,16 @@ def test_a_new_node_does_not_write_while_a_seed_serves_from_another_database(
     empty = database.server.database()
     postgresql_cleanup.callback(empty.drop)
     new = pods.launch(1, **empty.config())
-    await_unready(new, f"the seed at {pods.seeds[0]} uses another database")
+    await_unready(new, f"the seed at {pods.seeds[0]} does not use the same database")
+    assert START_OVER not in new.log()
     assert is_untouched(empty) and old.api.ready()
 
 
 def test_a_waiting_node_refuses_a_database_that_another_node_has_begun(database, pods, old):
     lose_database(database, old)
     (new,) = pods.start(1, cluster={"seeds": []})
-    await_unready(old, "the database was empty when another node began to use it", START_OVER)
+    await_unready(old, "the database was empty when another node began to use it")
+    assert START_OVER not in old.log()
     old.kill9()
     assert dunlin(new, "bans", "add", "--client", "intruder")[0] == 0
     old.launch_only()

@@ -1,6 +1,9 @@
 #include "broker/modes/postgresql/client/connection.hpp"
 
+#include <ifaddrs.h>
+#include <net/if.h>
 #include <netdb.h>
+#include <netinet/in.h>
 #include <openssl/ssl.h>
 #include <poll.h>
 #include <postgresql/libpq-fe.h>
@@ -68,15 +71,54 @@ void connection::interrupt() {
   ::eventfd_write(interruption_, 1);
 }
 
+namespace {
+
+// False for loopback and link-local addresses, and for other families than IP.
+bool reaches_other_machines(const sockaddr* a) {
+  if (a->sa_family == AF_INET) {
+    const uint32_t ip = ntohl(reinterpret_cast<const sockaddr_in*>(a)->sin_addr.s_addr);
+    return ip >> 24 != 127 && ip >> 16 != (169 << 8 | 254);
+  }
+  if (a->sa_family != AF_INET6) return false;
+  const in6_addr* ip = &reinterpret_cast<const sockaddr_in6*>(a)->sin6_addr;
+  return !IN6_IS_ADDR_LOOPBACK(ip) && !IN6_IS_ADDR_LINKLOCAL(ip) &&
+         !(IN6_IS_ADDR_V4MAPPED(ip) && ip->s6_addr[12] == 127);
+}
+
+std::string numeric_host(const sockaddr* a) {
+  const bool is_v6 = a->sa_family == AF_INET6;
+  char host[NI_MAXHOST];
+  if (::getnameinfo(a, is_v6 ? sizeof(sockaddr_in6) : sizeof(sockaddr_in), host, sizeof host,
+                    nullptr, 0, NI_NUMERICHOST) != 0)
+    return {};
+  return is_v6 ? std::string("[").append(host).append("]") : host;
+}
+
+// The first address of a running interface, preferably of IPv4.
+std::string host_of_machine() {
+  ifaddrs* all = nullptr;
+  if (::getifaddrs(&all) != 0) return "127.0.0.1";
+  const sockaddr* best = nullptr;
+  for (const ifaddrs* i = all; i != nullptr; i = i->ifa_next) {
+    const sockaddr* a = i->ifa_addr;
+    if (a == nullptr || (i->ifa_flags & (IFF_RUNNING | IFF_LOOPBACK)) != IFF_RUNNING ||
+        !reaches_other_machines(a))
+      continue;
+    if (best == nullptr || (best->sa_family == AF_INET6 && a->sa_family == AF_INET)) best = a;
+  }
+  std::string host = best != nullptr ? numeric_host(best) : "127.0.0.1";
+  ::freeifaddrs(all);
+  return host;
+}
+
+}  // namespace
+
 std::string connection::local_host() const {
   sockaddr_storage storage{};
   auto* const address = reinterpret_cast<sockaddr*>(&storage);
   socklen_t size = sizeof storage;
-  char host[NI_MAXHOST];
   if (::getsockname(PQsocket(connection_), address, &size) != 0) return {};
-  if (storage.ss_family == AF_UNIX) return "127.0.0.1";
-  if (::getnameinfo(address, size, host, sizeof host, nullptr, 0, NI_NUMERICHOST) != 0) return {};
-  return storage.ss_family == AF_INET6 ? std::string("[").append(host).append("]") : host;
+  return reaches_other_machines(address) ? numeric_host(address) : host_of_machine();
 }
 
 void connection::close() {

@@ -66,7 +66,8 @@ class connection {
   // Several statements without parameters, in one transaction.
   absl::Status execute_script(const std::string& sql, std::chrono::milliseconds timeout);
 
-  // This machine's address on the open connection, as in "10.0.0.1" or "[fd00::1]".
+  // This machine's address on the open connection, as in "10.0.0.1" or "[fd00::1]". For a local
+  // server or proxy, another address of the machine: loopback only if it has none.
   std::string local_host() const;
 
   void close();                                  // the next statement connects again

@@ -218,7 +218,8 @@ absl::Status database::beat(uint64_t sent_ms) {
                           r[3].int64(),
                           r[4].int64(),
                           r[5].boolean(),
-                          {static_cast<uint64_t>(r[9].int32())}});
+                          {static_cast<uint64_t>(r[9].int32())},
+                          std::string(r[11].bytes())});
     if (seen.nodes.back().id == seen.self) confirmed_beat_ = seen.nodes.back().beat;
   }
   renews ? lease_.confirmed(seen.self, sent_ms, boot_clock_ms(), seen.nodes) : lease_.failed();

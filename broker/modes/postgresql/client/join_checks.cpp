@@ -19,19 +19,6 @@ std::string remembered_id(const cluster_identity& own) {
   return id;
 }
 
-struct database_use {
-  std::string id{};      // empty: there is no schema
-  bool is_used = false;  // a node or an import has written the cluster's name
-};
-
-absl::StatusOr<database_use> read_database_use(connection& c) {
-  const auto found =
-      c.execute("SELECT id, EXISTS (SELECT FROM dunlin.cluster_name) FROM dunlin.cluster");
-  if (!found.ok() && !absl::IsNotFound(found.status())) return found.status();
-  if (!found.ok() || found->empty()) return database_use{};
-  return database_use{id_text((*found)[0][0].uuid()), (*found)[0][1].boolean()};
-}
-
 // Whether a node has begun with an empty database after this one had last joined its own. That is
 // not so for an import, nor for the backup or the URL of an older database. A database's first node
 // has written the oldest row of cluster_secret, or is about to.
@@ -48,6 +35,47 @@ absl::StatusOr<bool> was_begun_since_last_start(connection& c, const cluster_ide
   return (*found)[0][0].boolean();
 }
 
+absl::StatusOr<database_use> read_database_use(connection& c, const cluster_identity& own) {
+  database_use use;
+  const auto found = c.execute(
+      "SELECT c.id, EXISTS (SELECT FROM dunlin.cluster_name), n.process, n.name, n.address, "
+      "n.beat, "
+      "n.expelled FROM dunlin.cluster c LEFT JOIN dunlin.node n ON true");
+  if (!found.ok() && !absl::IsNotFound(found.status())) return found.status();
+  for (const row r : found.value_or(rows())) {
+    use.id = id_text(r[0].uuid());
+    use.is_used = r[1].boolean();
+    if (r[2].is_null()) continue;
+    use.nodes.push_back({.name = std::string(r[3].bytes()),
+                         .address = std::string(r[4].bytes()),
+                         .beat = r[5].int64(),
+                         .expelled = r[6].boolean(),
+                         .process = std::string(r[2].bytes())});
+  }
+  const std::string known = remembered_id(own);
+  if (known.empty() || known == use.id) return use;
+  if (use.is_used) {
+    const auto is_new = was_begun_since_last_start(c, own);
+    if (!is_new.ok()) return is_new.status();
+    if (!*is_new) return use;
+  }
+  use.replaced = use.is_used ? "the database was empty when another node began to use it"
+                             : "the database is empty";
+  use.replaced += known == unknown_database_id ? ", but a seed has used another one"
+                                               : ", but this node has used another one";
+  return use;
+}
+
+absl::Status check_not_subscribed(connection& c) {
+  const auto found = c.execute(
+      "SELECT 1 FROM pg_subscription_rel r JOIN pg_class c ON c.oid = r.srrelid "
+      "WHERE c.relnamespace = to_regnamespace('dunlin') LIMIT 1");
+  if (!found.ok() || found->empty()) return found.status();
+  return absl::UnavailableError(
+      "the database is a copy that logical replication still writes; correct store.postgresql.url, "
+      "or complete the move, which ends with DROP SUBSCRIPTION");
+}
+
 }  // namespace
 
 std::string id_text(const key& database_id) {
@@ -55,6 +83,7 @@ std::string id_text(const key& database_id) {
 }
 
 absl::Status check_not_being_restored(connection& c) {
+  if (absl::Status s = check_not_subscribed(c); !s.ok()) return s;
   // A dump creates the keys after the data, in the order of the tables' names.
   const auto found = c.execute(
       "SELECT relname::text FROM pg_class c "
@@ -67,31 +96,12 @@ absl::Status check_not_being_restored(connection& c) {
 }
 
 absl::Status check_not_replaced(connection& c, const cluster_identity& own) {
-  if (own.name.empty()) return absl::OkStatus();
-  const std::string known = remembered_id(own);
-  const auto found = read_database_use(c);
-  if (!found.ok()) return found.status();
-  if (known.empty()) {
-    if (found->is_used || !own.check_seeds) return absl::OkStatus();
-    absl::Status objection = own.check_seeds();
-    if (objection.ok()) return objection;
-    // The seed may have begun to use this database meanwhile.
-    const auto again = read_database_use(c);
-    if (!again.ok() || again->is_used) return again.status();
-    return objection;
+  if (own.name.empty() || !own.judge) return absl::OkStatus();
+  for (bool is_first_reading = true;; is_first_reading = false) {
+    const auto found = read_database_use(c, own);
+    if (!found.ok()) return found.status();
+    if (const auto verdict = own.judge(*found, is_first_reading)) return *verdict;
   }
-  if (found->id == known) return absl::OkStatus();
-  if (found->is_used) {
-    const auto is_new = was_begun_since_last_start(c, own);
-    if (!is_new.ok() || !*is_new) return is_new.status();
-  }
-  if (own.awaits_restore) own.awaits_restore();
-  return absl::UnavailableError(
-      std::string(found->is_used ? "the database was empty when another node began to use it"
-                                 : "the database is empty") +
-      ", but this node has used another one; restore the backup or correct store.postgresql.url. "
-      "To start without sessions, scale to 0, then up, or on each node delete " +
-      own.id_file);
 }
 
 absl::Status check_protections(connection& c, const std::string& schema,

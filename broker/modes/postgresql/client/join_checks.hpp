@@ -8,22 +8,33 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "broker/modes/postgresql/client/connection.hpp"
+#include "broker/modes/postgresql/client/lease.hpp"
 
 namespace dunlin::postgresql {
 
 using protections = std::set<std::string>;  // their keys, such as "access.users"
+
+// What a node finds in a database before it writes to it.
+struct database_use {
+  std::string id{};      // empty: there is no schema
+  bool is_used = false;  // a node or an import has written the cluster's name
+  std::vector<node_row> nodes{};
+  std::string replaced{};  // why the node must wait for a restore; empty: it need not
+};
+
+// In place of an ID in `id_file`: a seed has told the node to wait for a restore.
+inline constexpr char unknown_database_id[] = "unknown";
 
 struct cluster_identity {
   std::string name{};  // empty: any database is accepted, and the rest is ignored
   std::string secret{};
   std::optional<std::string> accepted_secret{};
   std::string id_file{};  // has the ID of the database that the node has used last
-  // The database is empty or new, and the node has used another one.
-  std::function<void()> awaits_restore{};
-  // Whether a node that has never used a database may write to an empty one.
-  std::function<absl::Status()> check_seeds{};
+  // Whether the node may use the database. Nothing: read it, and ask again.
+  std::function<std::optional<absl::Status>(const database_use&, bool is_first_reading)> judge{};
   // Whether a node that has never joined may do so, given the protections of the cluster.
   std::function<absl::Status(const protections&)> check_protections{};
 };
@@ -31,8 +42,8 @@ struct cluster_identity {
 // As `id_file` has it.
 std::string id_text(const key& database_id);
 
-// Before the schema is installed, these refuse a database that pg_restore has not finished, and an
-// empty one if the node or one of its seeds has used another.
+// Before the schema is installed, these refuse a database that pg_restore or logical replication
+// still writes, and one that own.judge does not accept.
 absl::Status check_not_being_restored(connection& c);
 absl::Status check_not_replaced(connection& c, const cluster_identity& own);
 

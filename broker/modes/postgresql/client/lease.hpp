@@ -36,6 +36,7 @@ struct node_row {
   int64_t routes_seen = 0;
   bool expelled = false;
   lease_times times{};
+  std::string process{};  // 16 bytes
 };
 
 class lease {

@@ -150,7 +150,7 @@ CREATE FUNCTION beat(p uuid, confirmed bigint, routes bigint, own_address text, 
                      reports_work bool)
 RETURNS TABLE(id int, name text, address text, beat bigint, routes_seen bigint, expelled bool,
               routes_version bigint, queued_bytes bigint, server timestamptz, lease_ms int,
-              due bigint[])
+              due bigint[], process uuid)
 LANGUAGE plpgsql SET lock_timeout = '1s' AS $$
 DECLARE
   written bigint; bytes bigint := queued_bytes();
@@ -166,7 +166,7 @@ BEGIN
     RAISE 'the database has lost commits' USING ERRCODE = 'DN002';
   END IF;
   RETURN QUERY SELECT n.id, n.name, n.address, n.beat, n.routes_seen, n.expelled, v.version, bytes,
-      pg_postmaster_start_time(), coalesce(n.lease_ms, 4000), work
+      pg_postmaster_start_time(), coalesce(n.lease_ms, 4000), work, n.process
     FROM node n, routes_version v ORDER BY n.id;
 END $$;
 
