@@ -156,7 +156,11 @@ inline bool outgoing::write(const delivery& d, bool again, uint16_t id, uint64_t
 
 [[gnu::noinline]] bool outgoing::write_with_extras(const delivery& d, mqtt::send_form form,
                                                    std::string& out, tally& t) {
-  if (is_denied(extras_.get(), d) || !write_v5(d, form, out)) return false;
+  if (is_denied(extras_.get(), d)) {
+    extras_->gate->note_drop(d);
+    return false;
+  }
+  if (!write_v5(d, form, out)) return false;
   if (d.observed) add_step(d, delivery_step::kind::sent, {}, t);
   return true;
 }

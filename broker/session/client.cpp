@@ -183,6 +183,8 @@ void client::check_keep_alive() {
          is_token ? "its token has expired" : "its certificate or token has expired");
     return;
   }
+  if (login_ && login_->has_withheld_too_long()) [[unlikely]]
+    return ask_to_subscribe_again(session_);
   uint64_t due_ms = login_ ? login_->due_ms() : dunlin::login::never;
   if (waits_for_answers_) {  // nothing reports that may_read_on() has changed
     constexpr uint64_t check_interval_ms = 500;

@@ -315,6 +315,7 @@ void session::start_traffic(const connect_request& r, bool present, bool discard
   // Neither a resumed queue nor {parent}/p2p/... has been checked against these permissions.
   if (login* l = client_.login(); l && (!discarded || (r.role && r.role->is_confined())))
     l->check_deliveries();
+  if (!discarded) begin_withholding(*this, client_);
   deliveries_.connect(r);
   announce_member(*this);
   auto_subscribe(*this);
@@ -354,12 +355,14 @@ void session::disconnect(departure how, reason code, std::string_view why) {
                          why);
   if (how == departure::by_client) report_presence(*this, rules::client_event_kind::disconnect);
   report_presence(*this, rules::client_event_kind::tcpclean);
+  const auto withheld = client_.login() ? client_.login()->take_withheld() : nullptr;
   client_.disconnect(how, code);
   connection_ = nullptr;
   state_.disconnected(home().now_ms());
   status_.online.store(false);
   timer_.cancel();
   deliveries_.disconnect();
+  if (withheld) withheld->return_to_queue(*this);
   state_.from_client.disconnect();
   // With any other code the client wants its will published [MQTT-3.1.2-10, 3.14.4-3].
   if (how == departure::by_client && code == reason::success) drop_will(*this);

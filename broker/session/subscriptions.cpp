@@ -70,7 +70,10 @@ reason subscribe(session_base& s, const mqtt::subscribe_entry& e, uint32_t id, r
   core::subscription granted{e.options, id};
   granted.options.qos = static_cast<uint8_t>(std::min<uint32_t>(e.options.qos, promised.qos_max()));
   if (!s.storage().admits(s, e.filter, granted)) return reason::quota_exceeded;
-  if (reply) s.connects().note_subscribing();  // not by topics.auto_subscribe
+  if (reply) {  // not by the node itself
+    s.connects().note_subscribing();
+    s.state().to_client.resume();  // see connect/withheld.hpp
+  }
   const bool is_new = s.state().subscribe(text, granted);
   if (is_new) s.home().count().subscriptions.add();
   const bool retained =

@@ -8,13 +8,16 @@
 #include <utility>
 #include <vector>
 
+#include "base/wall_clock.hpp"
 #include "broker/mqtt/topic.hpp"
 #include "broker/session/client.hpp"
 #include "broker/session/connect/login_check.hpp"
 #include "broker/session/connect/purge_log.hpp"
 #include "broker/session/connect/will_author.hpp"
+#include "broker/session/connect/withheld.hpp"
 #include "broker/session/group_loans.hpp"
 #include "broker/session/ownership/wills.hpp"
+#include "broker/session/session_queue.hpp"
 #include "broker/session/shared_return.hpp"
 #include "broker/session/subscriptions.hpp"
 #include "broker/session/topic_rules.hpp"
@@ -34,15 +37,20 @@ bool is_automatic(const session_base& s, std::string_view filter) {
   });
 }
 
-enum class revocation_scope : uint8_t { all_subscriptions, shared_subscriptions };
+enum class revocation_scope : uint8_t {
+  shared_subscriptions,
+  withholding,        // all subscriptions, but their queued messages stay (withheld.hpp)
+  all_subscriptions,  // with their messages
+  ended_login,        // and with those that were withheld before
+};
 
 // Finds the subscriptions that the client has no right to, and ends them. Returns the first; empty:
 // there was none.
-std::string end_forbidden(client_host& s, const access::rights& r,
-                          revocation_scope scope = revocation_scope::all_subscriptions) {
+std::string end_forbidden(client_host& s, const access::rights& r, revocation_scope scope) {
   const auto& roles = s.node().in_force().roles;
   const auto is_allowed = [&](std::string_view filter) {
     if (scope == revocation_scope::shared_subscriptions && !mqtt::parse_shared(filter)) return true;
+    if (scope != revocation_scope::ended_login && withheld_filter::parse(filter)) return true;
     return r.may_subscribe(filter).allowed && !(roles && roles->keeps_out(r.role(), filter));
   };
   std::vector<std::string> forbidden;
@@ -53,16 +61,55 @@ std::string end_forbidden(client_host& s, const access::rights& r,
   uint32_t due = 0;
   const auto shared = s.state().shared_subscriptions();
   s.connects().set_out_of_step();  // first, so that the storage writes it with each removal
-  for (const auto& filter : forbidden) unsubscribe(s, filter, {}, due);
+  const bool withholds = scope == revocation_scope::withholding &&
+                         (queue_length(s).messages > 0 || s.state().to_client.in_flight() > 0);
+  for (const auto& filter : forbidden) {
+    if (withholds && !mqtt::parse_shared(filter)) withhold(s, filter);
+    unsubscribe(s, filter, {}, due);
+  }
   // The client will begin anew, so it never acknowledges what is in flight.
   if (s.state().shared_subscriptions().size() < shared.size()) return_all_shared(s, shared);
   return forbidden.front();
 }
 
-// Whether a topic is one that the session subscribes to now.
+// For a client that may still log in. Only a role of the file can be a reload's mistake.
+revocation_scope scope_of_lost_permission(session_base& s, const access::role& r, bool in_catalog) {
+  const settings& now = s.node().in_force();
+  const bool is_of_file = !r.is_confined() && now.roles && now.roles->find(r.name());
+  return is_of_file && !in_catalog && !now.purges_on_reload && s.state().expiry_s() > 0
+             ? revocation_scope::withholding
+             : revocation_scope::all_subscriptions;
+}
+
+struct due_filters {
+  std::vector<std::string> restored, ended;  // their placeholders
+  bool empty() const { return restored.empty() && ended.empty(); }
+};
+
+// A grant never restores messages: they may be from a time when it was revoked.
+due_filters find_due_filters(session_base& s, const access::role_ptr& role, core::topic_user who) {
+  const auto allows = [who](const access::role_ptr& r, std::string_view filter) {
+    return !r || !r->enforced() || access::rights(r, who).may_subscribe(filter).allowed;
+  };
+  due_filters due;
+  for (withheld_filter& f : withheld_filters(s)) {
+    const bool is_allowed = allows(role, f.filter);
+    const bool is_by_grant =
+        is_allowed && role && role->is_extended() &&
+        !allows(std::make_shared<const access::role>(role->without_extension()), f.filter);
+    if (is_by_grant || wall_clock_ms() >= f.until_ms)
+      due.ended.push_back(std::move(f.placeholder));
+    else if (is_allowed)
+      due.restored.push_back(std::move(f.placeholder));
+  }
+  return due;
+}
+
+// Whether a topic is one that the session subscribes to now, or withholds.
 std::function<bool(std::string_view)> wanted_topics(session_base& s) {
   std::vector<core::filter_ptr> all;
   for (const auto& [filter, subscription] : s.state().subscriptions()) all.push_back(filter);
+  for (const withheld_filter& f : withheld_filters(s)) all.emplace_back(f.filter);
   return [all = std::move(all), id = std::string(s.client_id())](std::string_view topic) {
     if (node_context::p2p_target(topic) == id) return true;
     return std::any_of(all.begin(), all.end(), [&](const core::filter_ptr& filter) {
@@ -165,19 +212,19 @@ void check_offline_will(session_base& s, bool in_catalog) {
 
 // `left` is what the user may still do, if that is known.
 void end_login(client_host& s, const client& c, const access::role_ptr& left, std::string_view why,
-               revocation_scope scope = revocation_scope::all_subscriptions) {
+               revocation_scope scope = revocation_scope::ended_login) {
   drop_will(s);
   const bool has_lost = left && left->enforced() &&
                         !end_forbidden(s, access::rights(left, c.checked_user()), scope).empty();
   s.disconnect(departure::by_server, reason::not_authorized, why);
-  if (has_lost && scope == revocation_scope::all_subscriptions) purge_queue(s);
+  if (has_lost && scope == revocation_scope::ended_login) purge_queue(s);
 }
 
 // A user or role that a reload lacks may be back with the next one, so apply_rights() decides about
 // the queue, as for an offline client. A group cannot wait for the messages that its member holds.
 revocation_scope scope_of_withdrawn_login(const session_base& s, bool in_catalog) {
   return in_catalog || s.node().in_force().purges_on_reload
-             ? revocation_scope::all_subscriptions
+             ? revocation_scope::ended_login
              : revocation_scope::shared_subscriptions;
 }
 
@@ -201,16 +248,19 @@ void apply_changed_rights(client_host& s, client& c, bool in_catalog) {
   const access::role_ptr before = c.login() ? c.login()->role() : nullptr;
   c.set_role(now.role);
   if (now.found.entry || is_external) c.login()->set_entry(now.found.entry);
+  if (!find_due_filters(s, now.role, who).empty()) ask_to_subscribe_again(s);
   if (!now.role || !now.role->enforced()) return;
   if (before && before->may_use_id(who) && !now.role->may_use_id(who))
-    return end_login(s, c, now.role, "its role no longer allows its client ID");
+    return end_login(s, c, now.role, "its role no longer allows its client ID",
+                     scope_of_withdrawn_login(s, in_catalog));
   const access::rights rights(now.role, who);
   check_will(s, rights);
   login& l = *c.login();
   // Messages may wait for subscriptions that the client has ended itself.
   if (s.status().is_stored() || s.state().to_client.queued_messages() > 0) l.check_deliveries();
   update_will_tokens(s, l);
-  const std::string lost = end_forbidden(s, rights);
+  const std::string lost =
+      end_forbidden(s, rights, scope_of_lost_permission(s, *now.role, in_catalog));
   if (lost.empty()) return;
   s.disconnect(departure::by_server, reason::not_authorized,
                "it may not subscribe to " + lost + " any more");
@@ -220,10 +270,27 @@ void apply_changed_rights(client_host& s, client& c, bool in_catalog) {
 // What was on its way when a subscription ended may have come since, so the queue is looked at also
 // when the subscriptions have ended before.
 void apply_rights(client_host& s, const connect_request& r) {
-  if (!r.role || !r.role->enforced()) return;
-  const std::string_view user = r.user_is_checked ? std::string_view(r.user_name) : "";
-  const std::string lost = end_forbidden(s, access::rights(r.role, {s.client_id(), user}));
-  if (!lost.empty() || s.connects().out_of_step()) drop_unwanted(s);
+  const core::topic_user who{s.client_id(), r.user_is_checked ? std::string_view(r.user_name) : ""};
+  const due_filters due = find_due_filters(s, r.role, who);
+  const bool is_enforced = r.role && r.role->enforced();
+  if (!is_enforced && due.empty()) return;
+  if (!due.empty()) s.connects().set_out_of_step();  // so that the client subscribes again
+  uint32_t replies = 0;
+  for (const std::string& placeholder : due.ended) unsubscribe(s, placeholder, {}, replies);
+  if (is_enforced) {
+    const bool in_catalog = r.entry && s.node().login_changes.is_later_than_all(r.user_name);
+    end_forbidden(s, access::rights(r.role, who), scope_of_lost_permission(s, *r.role, in_catalog));
+  }
+  if (s.connects().out_of_step()) drop_unwanted(s);
+}
+
+void begin_withholding(client_host& s, const client& c) {
+  login* l = c.login();
+  uint32_t replies = 0;
+  for (const auto& placeholder :
+       find_due_filters(s, l ? l->role() : nullptr, c.checked_user()).restored)
+    unsubscribe(s, placeholder, {}, replies);
+  if (l) l->set_withheld(withheld_messages::begin(s));
 }
 
 void catch_up_with_changes(session_base& s, const connect_request& r) {

@@ -209,6 +209,7 @@ bool login::tokens_hold() {
 
 uint64_t login::due_ms() const {
   uint64_t due = disconnect_ms_ == 0 ? never : disconnect_ms_;
+  if (withheld_) due = std::min(due, static_cast<uint64_t>(withheld_->until_ms()));
   if (tokens_)
     for (const auto& t : tokens_->all())
       due = std::min(due, t.told ? t.end_ms() : t.end_ms() - notice_ms);

@@ -18,6 +18,7 @@
 #include "broker/mqtt/packet.hpp"
 #include "broker/routing/actors.hpp"
 #include "broker/session/connect/reauthentication.hpp"
+#include "broker/session/connect/withheld.hpp"
 
 namespace dunlin {
 
@@ -53,6 +54,14 @@ class login final : public core::delivery_gate {
   void check_deliveries();
   bool may_receive(const mqtt::message& m) const override;
   bool may_receive(std::string_view topic, bool is_p2p) const;
+  void note_drop(const core::delivery& d) const override {
+    if (withheld_) withheld_->take(d);
+  }
+  void set_withheld(std::unique_ptr<withheld_messages> w) { withheld_ = std::move(w); }
+  std::unique_ptr<withheld_messages> take_withheld() { return std::move(withheld_); }
+  bool has_withheld_too_long() const {
+    return withheld_ && wall_now_ms() >= static_cast<uint64_t>(withheld_->until_ms());
+  }
   // Whether its role or its credential keeps it from choosing the client ID of another device.
   bool binds_client_id() const;
   // Keeps the topic of a forbidden message for the reason string of its acknowledgement.
@@ -100,6 +109,7 @@ class login final : public core::delivery_gate {
   std::optional<access::rights> rights_;
   std::unique_ptr<access::tokens> tokens_;         // null: it used none
   std::unique_ptr<core::refusal_texts> refusals_;  // null: nothing was forbidden yet
+  std::unique_ptr<withheld_messages> withheld_;
   std::optional<reauthentication> authentication_;
   core::shared_text record_;
   std::shared_ptr<const catalog::User> entry_;

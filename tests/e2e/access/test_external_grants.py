@@ -167,6 +167,8 @@ def test_a_name_belongs_to_the_catalog_or_to_external_logins(start):
     run(api, "users", "remove", "bob")
     wait_until(lambda: broker.api.get("/api/v1/users/bob")[0] == 404, what="the removal")
     await_grants(broker, "bob", MUTE)
+    assert log_in(broker, None, jwt("bob"), client_id="bob")[1] == 0x88
+    broker.await_log("former_user_purged user=bob")
     bob = phone(broker, "bob")
     assert not may_publish(bob, "rooms/7/a") and not may_publish(bob, "lobby/a")
     assert with_key(api, ADMIN, "DELETE", "/users/bob")[0] == 404

@@ -24,6 +24,10 @@ def permissions(*topics, users=("u1",)):
     return of_users | {"anonymous": True, "roles": [*of_users["roles"], anonymous]}
 
 
+def purging(*topics):
+    return permissions(*topics) | {"purge_on_reload": True}
+
+
 def permit(node, new):
     rewrite(node, access=new)
     assert reload(node)[0] == 200
@@ -83,7 +87,7 @@ def test_only_its_messages_go_and_a_crash_keeps_session_present_0(deploy):
         sent.append((topic, "x" * 300))
         p.publish_acked(*sent[-1], props={"message_expiry": 600, "content_type": "text"})
 
-    permit(node, permissions(*KEPT))
+    permit(node, purging(*KEPT))
     assert c.expect_closed()[-1].reason == 0x87
     await_equal(lambda: held(node), (3, 701))
     await_equal(lambda: purges(node), [701])
@@ -176,7 +180,7 @@ def test_the_next_connect_removes_what_the_restored_user_may_not_read(deploy):
     burst(p, sent[:700])
     lose_login(node, c, permissions("#", users=["u2"]))
     burst(p, sent[700:])
-    permit(node, permissions("kept"))
+    permit(node, purging("kept"))
     c = phone(node)
     assert not c.connack.session_present
     p.publish_acked("room", "private")
@@ -223,6 +227,115 @@ def test_a_removed_member_returns_the_messages_of_its_group_and_keeps_its_own(de
     assert received(c, p, "room") == (own if expiry else [])
 
 
+def with_two_queued_topics(deploy, count):
+    """The client has 2 of the messages in flight, and acknowledges none."""
+    node = deploy.single({"access": permissions("#")})
+    c, p = phone(node, window=2), Wire.open(node.port, "p", 5)
+    c.subscribe("kept", 1)
+    c.subscribe("room", 1)
+    sent = [(topic, str(n)) for n, topic in enumerate(["room", "kept"] * count)]
+    burst(p, sent)
+    return node, c, p, sent
+
+
+def until_end(client, topic):
+    client.publish(topic, "end", 1)
+    return [(m.topic, m.payload.decode()) for m in before_end(client)]
+
+
+@pytest.mark.parametrize("crashes", [False, True])
+def test_a_mistake_in_a_role_that_is_corrected_before_the_client_returns(deploy, crashes):
+    node, c, p, sent = with_two_queued_topics(deploy, 400)
+    lose_login(node, c, permissions("kept", "rom"))
+    await_equal(lambda: held(node), (2, 800))
+    p.publish_acked("room", "forbidden")
+    if crashes:
+        if deploy.database:
+            owned = "SELECT count(node) FROM dunlin.session WHERE stored"
+            await_equal(lambda: deploy.database.sql(owned), "0")
+        node.kill9()
+        node.start()
+    permit(node, permissions("#"))
+    c = phone(node)
+    assert not c.connack.session_present
+    assert until_end(c, "kept") == sent
+    assert purges(node) == []
+
+
+@pytest.mark.parametrize("is_offline", [False, True], ids=["connected", "offline"])
+def test_other_messages_pass_those_that_a_reload_withholds(deploy, is_offline):
+    node, c, p, sent = with_two_queued_topics(deploy, 400)
+    if is_offline:
+        c.go_offline()
+        permit(node, permissions("kept", "rom"))
+    else:
+        lose_login(node, c, permissions("kept", "rom"))
+    c = phone(node)
+    assert not c.connack.session_present
+    assert c.subscribe("room", 1) == 0x87
+    p.publish_acked("room", "forbidden")
+    assert received(c, p, "kept") == sent[1::2]
+    c.go_offline()
+    node.stop()
+    c, p = phone(node.start()), Wire.open(node.port, "p", 5)
+    assert received(c, p, "kept") == []
+
+    permit(node, permissions("#"))
+    assert c.expect_closed()[-1].reason == 0x98
+    c = phone(node)
+    assert not c.connack.session_present
+    assert received(c, p, "kept") == sent[::2]
+    await_equal(lambda: held(node), (1, 0))
+
+
+def test_a_long_queue_that_is_all_withheld_survives_a_crash_while_its_client_is_connected(deploy):
+    node = deploy.single({"access": permissions("#")})
+    c, p = phone(node, window=2), Wire.open(node.port, "p", 5)
+    c.subscribe("room", 1)
+    sent = list(numbered("room", 3000))
+    burst(p, sent)
+    lose_login(node, c, permissions("rom"))
+    c = phone(node)
+    assert c.subscribe("room", 1) == 0x87
+    c.expect_nothing()
+    node.kill9()
+    node.config["access"] = permissions("#")
+    c = phone(node.start())
+    assert not c.connack.session_present
+    c.subscribe("room", 1)
+    assert until_end(c, "room") == sent
+
+
+def test_a_new_subscription_is_not_blocked_by_a_withheld_queue(deploy):
+    node = deploy.single({"access": permissions("#")})
+    c, p = phone(node, window=2), Wire.open(node.port, "p", 5)
+    c.subscribe("room", 1)
+    burst(p, numbered("room", 3000))
+    lose_login(node, c, permissions("hall"))
+    c = phone(node)
+    c.subscribe("hall", 1)
+    assert received(c, p, "hall") == []
+
+
+def test_a_grant_does_not_bring_back_withheld_messages(deploy):
+    node = with_admin(deploy, permissions("kept", users=["u2"]))
+    grant = {"filter": "room", "allow": "subscribe"}
+    assert node.api.call("POST", "/api/v1/users", CATALOG_USER)[0] < 300
+    assert node.api.call("POST", "/api/v1/users/u1/grants", grant)[0] < 300
+    c, p = phone(node), Wire.open(node.port, "p", 5)
+    c.subscribe("room", 1)
+    c.go_offline()
+    assert node.api.call("DELETE", "/api/v1/users/u1/grants?filter=room")[0] < 300
+    p.publish_acked("room", "private")
+    node.stop()  # so the node does not know what has forbidden the subscription
+    node.start().api.key = ADMIN_KEY
+    phone(node).go_offline()
+    assert node.api.call("POST", "/api/v1/users/u1/grants", grant)[0] < 300
+    c = phone(node)
+    c.subscribe("room", 1)
+    assert received(c, Wire.open(node.port, "p", 5), "room") == []
+
+
 def test_a_crash_before_the_release_keeps_session_present_0(database, make_node):
     node = make_node(database.config() | {"access": permissions("#")})
     c = phone(node)
@@ -234,7 +347,7 @@ def test_a_crash_before_the_release_keeps_session_present_0(database, make_node)
         "CREATE TRIGGER fail BEFORE UPDATE ON dunlin.session FOR EACH ROW"
         " WHEN (NEW.node IS NULL) EXECUTE FUNCTION dunlin.fail()"
     )
-    permit(node, permissions("other"))
+    permit(node, purging("other"))
     await_equal(lambda: database.sql("SELECT count(*) FROM dunlin.subscription"), "0")
     node.kill9()
     database.sql("DROP TRIGGER fail ON dunlin.session")
@@ -254,7 +367,7 @@ def test_drop_oldest_does_not_count_the_removed_messages(deploy):
     c.subscribe("room", 1)
     kept = list(numbered("kept", 60))
     burst(p, [*kept[:10], *numbered("room", 80)])
-    permit(node, permissions("kept"))
+    permit(node, purging("kept"))
     await_equal(lambda: held(node), (1, 10))
     burst(p, [*kept[10:], ("kept", "end")])
     assert [(m.topic, m.payload.decode()) for m in before_end(phone(node))] == kept
@@ -270,6 +383,6 @@ def test_the_sweep_removes_what_a_slow_release_has_left(database, make_node):
         " AS 'BEGIN PERFORM pg_sleep(1); RETURN NULL; END';"
         "CREATE TRIGGER slow BEFORE DELETE ON dunlin.received EXECUTE FUNCTION dunlin.slow()"
     )
-    permit(node, permissions("gone"))
+    permit(node, purging("gone"))
     row = "SELECT messages FROM dunlin.session WHERE stored AND due = will_due"
     await_equal(lambda: database.sql(row), "0")

@@ -87,6 +87,7 @@ class cursor {
   }
   // Of the messages in the inbox now, only those pass that have such a topic.
   void keep_only(std::function<bool(std::string_view topic)> filter);
+  bool is_filtering() const { return filter_ && position() < filter_end_; }
   // A PUBREL waits for the PUBRECs of all earlier messages, which clients must send in order.
   // A PUBREC has come. Its PUBREL follows from committed().
   void note_pubrec() { has_pubrec_ = true; }

@@ -338,8 +338,10 @@ void session_link::release_if_done() {
                     .will_waited_s = static_cast<uint32_t>(will_waited_s)};
   DUNLIN_INVARIANT(r.at.acked <= r.at.sent && r.at.sent <= r.at.next);
   r.resume = pack_resume_state(r.finished);
-  r.flags = (session_.connects().out_of_step() ? out_of_step : 0) |
-            (awaits_purge_ ? awaits_purge : 0) |
+  // The next owner would not know that the rest of the inbox has to be filtered.
+  const bool leaves_forbidden = lost_subscription_at_connect_ && cursor_.is_filtering();
+  r.flags = (session_.connects().out_of_step() || leaves_forbidden ? out_of_step : 0) |
+            (awaits_purge_ || leaves_forbidden ? awaits_purge : 0) |
             (replay_ && replay_->has_unread() ? awaits_retained : 0) |
             (cursor_.sent_is_estimate() ? sent_is_estimate : 0) |
             (row_has_will_ && !state.has_will() ? will_is_soft : 0) |

@@ -76,6 +76,7 @@ class session_link final : public session_hook, private subscription_rounds::eff
 
   // -- as the hook --
   bool intercept(deliver& d) override;
+  bool append_to_queue(std::vector<core::delivery>& all) override;
   void window_changed() override;
   bool defers_pubrel(bool known) override;
   void await_commit(uint32_t number) override;
@@ -147,7 +148,7 @@ class session_link final : public session_hook, private subscription_rounds::eff
   session_phase phase_;
   bool awaits_lease_ = false, awaits_peers_ = false, refilling_ = false, passes_response_ = false;
   bool row_has_will_ = false, was_member_ = false, has_left_group_ = false;
-  bool awaits_purge_ = false;
+  bool awaits_purge_ = false, lost_subscription_at_connect_ = false;
   bool awaits_copies_ = false;    // until check_waits()
   bool is_discarded_ = false;     // its connection was closed before the CONNACK
   uint32_t groups_to_leave_ = 0;  // in rounds_

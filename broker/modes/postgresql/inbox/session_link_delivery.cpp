@@ -59,6 +59,11 @@ bool session_link::intercept(deliver& d) {
   return false;
 }
 
+bool session_link::append_to_queue(std::vector<core::delivery>& all) {
+  if (stored_) write({.own = std::move(all)}, {});
+  return stored_;
+}
+
 void session_link::on(const events::announced& e) {
   cursor_.announce(e.what, shared_.store->wall_clock_offset_ms());
   inbox_changed();

@@ -13,6 +13,7 @@ bool session_link::subscription_changed(std::string_view filter, const core::sub
   const bool is_shared = mqtt::parse_shared(filter).has_value();
   if ((!stored_ && !is_shared) || phase_.has_ended()) return false;
   if (!wanted) quota_.remove(filter);
+  if (!wanted && !is_shared && !session_.connection()) lost_subscription_at_connect_ = true;
   if (!rounds_) {
     rounds_ = std::make_unique<subscription_rounds>(static_cast<effects&>(*this));
     order_.begin_change(wanted != nullptr);

@@ -1,0 +1,93 @@
+#include "broker/session/connect/withheld.hpp"
+
+#include <algorithm>
+#include <charconv>
+#include <utility>
+
+#include "base/log.hpp"
+#include "base/wall_clock.hpp"
+#include "broker/mqtt/topic.hpp"
+#include "broker/session/client_host.hpp"
+#include "broker/session/session_queue.hpp"
+#include "broker/session/subscriptions.hpp"
+
+namespace dunlin {
+namespace {
+
+// purge_inbox() in broker/modes/postgresql/sql/25_purge.sql knows it too.
+constexpr std::string_view withheld_prefix = "$withheld/";
+constexpr int64_t withheld_ms = int64_t{24} * 3'600'000;
+// A shorter queue is read, because it may have point-to-point messages.
+constexpr uint64_t paused_messages_min = 1000;
+
+}  // namespace
+
+std::optional<withheld_filter> withheld_filter::parse(std::string_view subscription) {
+  if (!subscription.starts_with(withheld_prefix)) return std::nullopt;
+  const std::string_view rest = subscription.substr(withheld_prefix.size());
+  const size_t slash = rest.find('/');
+  int64_t until_ms = 0;
+  if (slash == std::string_view::npos ||
+      std::from_chars(rest.data(), rest.data() + slash, until_ms).ec != std::errc{})
+    return std::nullopt;
+  return withheld_filter{std::string(subscription), std::string(rest.substr(slash + 1)), until_ms};
+}
+
+void withhold(session_base& s, std::string_view filter) {
+  const std::string placeholder = std::string(withheld_prefix) +
+                                  std::to_string(wall_clock_ms() + withheld_ms) + '/' +
+                                  std::string(filter);
+  uint32_t due = 0;
+  const mqtt::subscribe_entry entry{placeholder, {.retain_handling = 2}};
+  if (!mqtt::is_error(subscribe(s, entry, 0, {}, s.node().limits(), due)))
+    log::warn("messages_withheld", {{"client_id", s.client_id()}, {"filter", filter}});
+}
+
+std::vector<withheld_filter> withheld_filters(session_base& s) {
+  std::vector<withheld_filter> all;
+  for (const auto& [text, subscription] : s.state().subscriptions())
+    if (auto f = withheld_filter::parse(text.view())) all.push_back(std::move(*f));
+  return all;
+}
+
+std::unique_ptr<withheld_messages> withheld_messages::begin(session_base& s) {
+  std::vector<withheld_filter> all = withheld_filters(s);
+  if (all.empty()) return nullptr;
+  if (all.size() == s.state().subscriptions().size() &&
+      queue_length(s).messages >= paused_messages_min)
+    s.state().to_client.pause();
+  return std::make_unique<withheld_messages>(s, std::move(all));
+}
+
+int64_t withheld_messages::until_ms() const {
+  return std::ranges::min_element(filters_, {}, &withheld_filter::until_ms)->until_ms;
+}
+
+void withheld_messages::take(const core::delivery& d) {
+  const auto matches = [&d](const auto& f) { return mqtt::matches(f.filter, d.msg->topic()); };
+  if (d.qos == 0 || d.share != 0 || std::ranges::none_of(filters_, matches)) return;
+  const node_context& n = session_.node();
+  const uint64_t bytes = taken_bytes_ + d.msg->footprint();
+  if (taken_.size() >= n.limits().queue_messages_max() || bytes > n.guard.kept.queue_max(true))
+    return;
+  taken_.push_back(
+      {.msg = d.msg, .subscription_ids = d.subscription_ids, .qos = d.qos, .retain = d.retain});
+  taken_bytes_ = bytes;
+}
+
+void withheld_messages::return_to_queue(client_host& s) {
+  if (taken_.empty() || (s.hook() && s.hook()->append_to_queue(taken_))) return;
+  for (core::delivery& d : taken_) d.exempt = true;  // the queue had room for them
+  s.home().count().published.add(taken_.size());
+  s.status().arriving.fetch_add(static_cast<uint32_t>(taken_.size()));
+  deliver all{.items = std::move(taken_)};
+  s.deliveries().enqueue(all, false);
+}
+
+void ask_to_subscribe_again(session_base& s) {
+  s.send(&s, disconnect_client{.code = mqtt::reason::administrative_action,
+                               .why = "a withheld subscription is allowed again, or has ended",
+                               .delays_will = true});
+}
+
+}  // namespace dunlin

@@ -1,0 +1,59 @@
+// The queued messages of subscriptions that a reload has forbidden. The reload may be a mistake, so
+// they are kept for a day.
+//
+// A placeholder, "$withheld/UNTIL/FILTER", replaces each such subscription. It matches no message,
+// and every storage keeps it like any subscription. The messages stay in the session's queue. While
+// the client is connected, they leave it to let other messages pass, and are appended again when the
+// connection ends. A long queue is paused instead if the session has no other subscription.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "broker/core/delivery.hpp"
+
+namespace dunlin {
+
+class client_host;
+class session_base;
+
+struct withheld_filter {
+  std::string placeholder, filter;
+  int64_t until_ms = 0;  // wall clock
+
+  static std::optional<withheld_filter> parse(std::string_view subscription);
+};
+
+// Adds the placeholder. The caller then ends the subscription.
+void withhold(session_base& s, std::string_view filter);
+std::vector<withheld_filter> withheld_filters(session_base& s);
+
+// A part of one connection's login.
+class withheld_messages {
+ public:
+  // Before the first delivery. Null: the session withholds nothing.
+  static std::unique_ptr<withheld_messages> begin(session_base& s);
+  withheld_messages(session_base& s, std::vector<withheld_filter> all)
+      : session_(s), filters_(std::move(all)) {}
+
+  int64_t until_ms() const;  // of the filter that ends first
+  // The client's permissions have denied it, so it leaves the queue.
+  void take(const core::delivery& d);
+  // After the connection has ended.
+  void return_to_queue(client_host& s);
+
+ private:
+  session_base& session_;
+  const std::vector<withheld_filter> filters_;
+  std::vector<core::delivery> taken_;
+  uint64_t taken_bytes_ = 0;
+};
+
+// Ends the connection, so that the client connects and subscribes again. Its will waits for it.
+void ask_to_subscribe_again(session_base& s);
+
+}  // namespace dunlin
