@@ -3,8 +3,8 @@
 //
 // A placeholder, "$withheld/UNTIL/FILTER", replaces each such subscription. It matches no message,
 // and every storage keeps it like any subscription. The messages stay in the session's queue. While
-// the client is connected, they leave it to let other messages pass, and are appended again when the
-// connection ends. A long queue is paused instead if the session has no other subscription.
+// the client is connected, they leave it to let other messages pass, and are appended again when
+// the connection ends. A long queue is paused instead if the session has no other subscription.
 #pragma once
 
 #include <cstdint>
