@@ -18,6 +18,7 @@ import pytest
 
 from devices import Devices
 from kit import wire
+from kit.certificates import Authority
 from kit.helm import CHART
 from kit.history import Fleet
 from kit.node import wait_until
@@ -198,6 +199,73 @@ def test_two_pods_with_a_wrong_database_stay_unready(release, database, installe
         release.kubectl("delete", "pod", *added)
         release.await_rollout(5)
         wait_until(lambda: not any(refusals(release, p) for p in former), 90, "no alert", every=1)
+
+
+def use_a_copy(release, database, folder):
+    """The old pods would also get this URL, if they had to start again."""
+    server, dump = database.server, folder / "dunlin.dump"
+    copy = server.database().link(CONTROL_PLANE)
+    server.client("pg_dump", "-Fc", "--file", dump, database.name)
+    server.client("pg_restore", "--no-owner", "--role", copy.name, "--dbname", copy.name, dump)
+    release.patch_secret("dunlin-postgresql", url=copy.url)
+    return {"podAnnotations": {"database": "changed"}}
+
+
+def use_another_name_and_database(release, database, folder):
+    release.create_secret("staging", url=database.server.database().link(CONTROL_PLANE).url)
+    name = {"name": "DUNLIN_CLUSTER_NAME", "value": "staging"}
+    return {"postgresql": {"secretName": "staging"}, "environment": [name]}
+
+
+def require_tls_at_once(release, database, folder):
+    authority = Authority(folder)
+    pair = authority.server(san="DNS:dunlin,DNS:*.dunlin-nodes")
+    files = {"tls.crt": pair.certificate, "tls.key": pair.key, "ca.crt": authority.certificate}
+    release.create_secret("dunlin-tls", **{name: file.read_text() for name, file in files.items()})
+    return {"components": [*VALUES["components"], "tls"]}
+
+
+@pytest.mark.parametrize(
+    ("mistake", "hint"),
+    [
+        pytest.param(use_a_copy, "may be a copy", id="copy"),
+        pytest.param(use_another_name_and_database, "belongs to the cluster", id="name"),
+        pytest.param(require_tls_at_once, r"cluster\.tls", id="tls"),
+    ],
+)
+def test_a_rollout_of_pods_that_cannot_join_halts(
+    release, database, installed, tmp_path, mistake, hint
+):
+    """Two start at once, so that each has company. An offline session gets messages meanwhile."""
+    address, former, queued = release.address(), ready(release), []
+
+    def queue(payload):
+        sender = Wire.open(address, "sender", **LOGIN)
+        sender.publish_acked("for/sleeper", payload)
+        sender.disconnect()
+        queued.append(payload)
+
+    sleeper = Wire.open(address, "sleeper", clean=False, **LOGIN)
+    sleeper.subscribe("for/sleeper", 1)
+    sleeper.disconnect()
+    with checked_traffic(release):
+        queue(b"before the mistake")
+        values = VALUES | mistake(release, database, tmp_path)
+        queue(b"before the rollout")
+        release.helm("upgrade", CHART, **values, strategy={"rollingUpdate": {"maxSurge": 2}})
+        added = await_new(release, former, 2)
+        await_hint(release, added, hint)
+        assert_only_these_stay_ready(release, former)
+        for pod in added:
+            assert "scale to 0" not in release.kubectl("logs", pod)
+        queue(b"while it halts")
+
+        release.patch_secret("dunlin-postgresql", url=database.url)
+        release.helm("rollback")
+        release.await_rollout()
+    assert ready(release) == former
+    sleeper = Wire.open(address, "sleeper", clean=False, **LOGIN)
+    assert [sleeper.take().payload for _ in queued] == queued
 
 
 def back_up_and_lose(database, folder):
