@@ -219,6 +219,8 @@ void outgoing::connect(const client_limits& l) {
   transmitted_ = done_ = 0;
   if (queue_.empty() && flight_.empty()) has_observed_ = false;
   if (has_observed_) leave_fast_path();
+  for (size_t i = 0; i < queue_.size(); ++i)
+    if (queue_[i].is_copy) note_copy(queue_[i]);
 }
 
 void outgoing::leave_fast_path() {
@@ -237,6 +239,26 @@ inline void outgoing::send_qos0(const delivery& d, uint64_t now_ms, std::string&
   if (!write(d, false, 0, now_ms, out, t)) return t.drop(d, why_unsent(extras_.get(), d));
   ++t.sent[0];
   ++t.delivered;
+}
+
+[[gnu::noinline]] void outgoing::note_copy(const delivery& d) {
+  if (!connected_) return;
+  if (!extras_) extras_ = std::make_unique<outgoing_extras>();
+  extras_->queued_copies.insert(stable_hash(d.msg->topic()));
+}
+
+[[gnu::noinline]] void outgoing::forget_copy(const delivery& d) {
+  if (extras_) extras_->queued_copies.extract(stable_hash(d.msg->topic()));
+}
+
+// A retained message with QoS 0 has passed the queue. The client must not end with an older value.
+[[gnu::noinline]] void outgoing::drop_older_copies(const mqtt::message& sent, tally& t) {
+  if (extras_->queued_copies.erase(stable_hash(sent.topic())) == 0) return;
+  for (size_t at = 0; at < queue_.size();)
+    if (queue_[at].is_copy && queue_[at].msg->topic() == sent.topic())
+      drop_queued(at, &tally::expired, t);
+    else
+      ++at;
 }
 
 // Expired messages make room for this one: those in front at once, the others where it pays.
@@ -272,7 +294,12 @@ void outgoing::offer(delivery&& d, const limits& l, uint64_t now_ms, std::string
     if (!room && !d.exempt) return t.drop(d, &tally::slow_subscriber);
     // Behind QoS 0 messages that were queued while the client was offline [MQTT-4.6.0-6].
     if (l.queue_qos0 && !queue_.empty()) return enqueue(std::move(d), l, t);
-    return send_qos0(d, now_ms, *out, t);
+    const uint64_t sent = t.sent[0];
+    send_qos0(d, now_ms, *out, t);
+    if (!queue_.empty() && extras_ && d.msg->retain() && !d.is_copy && d.share == 0 &&
+        t.sent[0] > sent)
+      drop_older_copies(*d.msg, t);
+    return;
   }
   if (!out || !room || !queue_.empty() || transmitted_ < flight_.size() || !may_send_new())
     return enqueue(std::move(d), l, t);
@@ -288,6 +315,8 @@ void outgoing::enqueue(delivery&& d, const limits& l, tally& t) {
     return drop_delivery(d, &tally::queue_full, t);
   if (!d.exempt && queue_bytes_ + bytes > l.memory_max)
     return drop_delivery(d, &tally::memory_full, t);
+  if (d.is_copy) [[unlikely]]
+    note_copy(d);
   queue_bytes_ += bytes;
   t.expiry_ms = std::min(t.expiry_ms, d.msg->expires_ms());
   queue_.push_back(std::move(d));
@@ -297,12 +326,16 @@ bool outgoing::drop_oldest(uint64_t now_ms, tally& t) {
   size_t at = 0;
   while (at < queue_.size() && is_loan(queue_[at].share)) ++at;
   if (at == queue_.size()) return false;
+  drop_queued(at, queue_[at].msg->expired(now_ms) ? &tally::expired : &tally::queue_full, t);
+  return true;
+}
+
+void outgoing::drop_queued(size_t at, uint64_t tally::*why, tally& t) {
   for (; at > 0; --at) std::swap(queue_[at], queue_[at - 1]);
   delivery& d = queue_.front();
   queue_bytes_ -= d.msg->footprint();
-  drop_delivery(d, d.msg->expired(now_ms) ? &tally::expired : &tally::queue_full, t);
+  drop_delivery(d, why, t);
   queue_.pop_front();
-  return true;
 }
 
 void outgoing::sweep(sweep_step& step, tally& t) {
@@ -327,6 +360,8 @@ void outgoing::pump(uint64_t now_ms, std::string& out, size_t out_bytes_max, tal
     delivery d = std::move(queue_.front());
     queue_.pop_front();
     queue_bytes_ -= d.msg->footprint();
+    if (d.is_copy) [[unlikely]]
+      forget_copy(d);
     if (d.msg->expired(now_ms)) {
       drop_delivery(d, &tally::expired, t);
       continue;

@@ -12,6 +12,8 @@
 //   if (q.puback(id, t)) q.pump(now_ms, out, out_bytes_max, t);
 #pragma once
 
+#include <absl/container/btree_set.h>
+
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -94,6 +96,8 @@ struct outgoing_extras {
   std::optional<alias_table> aliases;
   std::unique_ptr<command_slot> slot;
   const delivery_gate* gate = nullptr;
+  // Has the hash of the topic of each retained copy in the queue, and may have more.
+  absl::btree_multiset<uint64_t> queued_copies;
 };
 
 class outgoing {
@@ -251,6 +255,10 @@ class outgoing {
   void leave_fast_path();
   bool write_with_alias(const delivery& d, mqtt::send_form& form, std::string& out);
   void send_qos0(const delivery& d, uint64_t now_ms, std::string& out, tally& t);
+  void note_copy(const delivery& d);
+  void forget_copy(const delivery& d);
+  void drop_older_copies(const mqtt::message& sent, tally& t);
+  void drop_queued(size_t at, uint64_t tally::*why, tally& t);
   void make_room(const delivery& d, const limits& l, uint64_t now_ms, tally& t);
   void enqueue(delivery&& d, const limits& l, tally& t);
 

@@ -46,14 +46,15 @@ void shard::feed() {
                              topics};
     const size_t asked = b.messages;
     session_target* t = nullptr;
-    const auto page = feeds_.next(
-        retained_.to_search(), b, home().now_ms(),
-        [&](receiver_status* s, const feed_options& o, const mqtt::message_ptr& m) {
-          if (!t) t = outbox_.find(s);
-          if (!t) return;
-          outbox_.add_apart(*t, as_sent(m), std::min(o.qos, m->qos()), true, o.id, asked).exempt =
-              true;
-        });
+    const auto page =
+        feeds_.next(retained_.to_search(), b, home().now_ms(),
+                    [&](receiver_status* s, const feed_options& o, const mqtt::message_ptr& m) {
+                      if (!t) t = outbox_.find(s);
+                      if (!t) return;
+                      core::delivery& d = outbox_.add_apart(
+                          *t, as_sent(m), std::min(o.qos, m->qos()), true, o.id, asked);
+                      d.exempt = d.is_copy = true;
+                    });
     messages -= asked - b.messages;
     topics = b.topics > 0 ? b.topics - 1 : 0;
     if (t) outbox_.send_pending(*t, page.number, home().index());
