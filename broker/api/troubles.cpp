@@ -53,6 +53,27 @@ void look_at(const Node& n, Troubles& to) {
                               : "move clients to other nodes, or give the node more cores");
 }
 
+void look_at_durability(const Database& d, Troubles& to) {
+  const auto is_about_standbys = [](const std::string& setting) {
+    return setting.starts_with("synchronous_standby_names");
+  };
+  if (d.has_synchronous_standby() && !d.synchronous_standby() &&
+      std::ranges::none_of(d.unsafe_settings(), is_about_standbys))
+    add(to, "database",
+        "the database has no synchronous standby: acknowledged messages are on one disk only",
+        "add standbys, and set synchronous_standby_names");
+  for (const std::string& setting : d.unsafe_settings())
+    if (is_about_standbys(setting))
+      add(to, "database",
+          "a failover can lose acknowledged messages, because a logical subscriber or a WAL "
+          "archiver can count as a standby: " +
+              setting,
+          "replace * with the names of the standbys");
+    else
+      add(to, "database", "a crash of the database can lose acknowledged messages: " + setting,
+          "restore PostgreSQL's default");
+}
+
 // k8s/monitoring/alerts.yaml has the same thresholds.
 void look_at(const Database& d, Troubles& to) {
   constexpr double slow_heartbeat_ms = 500, old_snapshot_s = 300, old_snapshot_transactions = 1e6;
@@ -62,6 +83,9 @@ void look_at(const Database& d, Troubles& to) {
         d.error().empty() ? "PostgreSQL has not responded yet" : d.error());
   else if (!d.error().empty())
     add(to, "database", "calls to the database fail and are being retried", d.error());
+  else if (is_heartbeat_overdue(d))
+    add(to, "database", "the database does not respond: CONNECTs and acknowledgements wait",
+        "check the network, the server's load, and that a synchronous standby is connected");
   else if (d.heartbeat_ms() > slow_heartbeat_ms)
     add(to, "database", "the database is slow: a commit took " + whole(d.heartbeat_ms()) + " ms",
         "check the load and the disks of the primary and its standbys");
@@ -72,13 +96,7 @@ void look_at(const Database& d, Troubles& to) {
     add(to, "database", "the database is nearly full: the longest queues get no more messages",
         "drain the spools of rules, drain or end sessions with long queues, or raise "
         "store.postgresql.bytes_max");
-  if (d.has_synchronous_standby() && !d.synchronous_standby())
-    add(to, "database",
-        "the database has no synchronous standby: acknowledged messages are on one disk only",
-        "add standbys, and set synchronous_standby_names");
-  for (const std::string& setting : d.unsafe_settings())
-    add(to, "database", "a crash of the database can lose acknowledged messages: " + setting,
-        "restore PostgreSQL's default");
+  look_at_durability(d, to);
   for (const FailedSession& s : d.failed_sessions())
     add(to, "database", "the session of " + s.name() + " has failed in the database: " + s.error(),
         "repair the database, or discard the session with `dunlin clients end`");
@@ -135,6 +153,21 @@ Troubles find_troubles(const Node& node, const Rules& rules, const Cluster* clus
   for (const auto& r : rules.rules()) look_at(r, all);
   if (cluster != nullptr) look_at(*cluster, all);
   return all;
+}
+
+bool is_heartbeat_overdue(const Database& d) {
+  constexpr double overdue_ms = 1000;  // the longest pause between two, and a slow commit
+  return d.heartbeat_age_ms() > overdue_ms;
+}
+
+// k8s/monitoring/alerts.yaml has the same threshold.
+void add_session_troubles(uint64_t offline, uint64_t offline_max, Troubles& to) {
+  if (offline_max == 0 || offline * 4 < offline_max * 3) return;
+  add(to, "sessions",
+      offline < offline_max ? "offline sessions have reached 75% of limits.offline_sessions_max"
+                            : "offline sessions have reached limits.offline_sessions_max: each "
+                              "further one ends a session",
+      "raise the limit, or lower limits.session_expiry_max_s");
 }
 
 // k8s/monitoring/alerts.yaml has the same threshold.

@@ -17,6 +17,12 @@ namespace dunlin::api {
 // `cluster`: null when the node is alone.
 Troubles find_troubles(const Node& node, const Rules& rules, const Cluster* cluster);
 
+// Whether the last heartbeat is too old for a database that responds. The lease lasts longer.
+bool is_heartbeat_overdue(const Database& d);
+
+// Warns before the offline sessions reach limits.offline_sessions_max.
+void add_session_troubles(uint64_t offline, uint64_t offline_max, Troubles& to);
+
 // Warns before the stored commands reach commands.bytes_max.
 void add_command_troubles(int64_t bytes, uint64_t bytes_max, Troubles& to);
 

@@ -140,6 +140,8 @@ void import_writer::add_store(store::inspection& from) {
   add_kept(from.kept());
 }
 
+void import_writer::flush() { call("confirm", {}); }
+
 uint64_t import_writer::queued_bytes() {
   const pg::rows total = call("queued_bytes", {});
   return total.empty() ? 0 : static_cast<uint64_t>(std::max<int64_t>(total[0][0].int64(), 0));

@@ -43,6 +43,7 @@ class import_writer {
   void add_commands(const std::vector<command::entry>& all);
 
   // Of all messages in the database, as store.postgresql.bytes_max counts them.
+  void flush();  // makes all commits so far durable, whatever synchronous_commit says
   uint64_t queued_bytes();
 
   const absl::Status& status() const { return status_; }

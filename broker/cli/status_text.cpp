@@ -48,9 +48,11 @@ void add_cluster_totals(const api::ClusterTotals& t, std::vector<row>& to) {
 }
 
 void add_database(const api::Database& d, std::vector<row>& to) {
-  to.push_back({"database",
-                d.lease() ? with_unit("%.1f", d.heartbeat_ms(), "ms") + " for a commit, lease held"
-                          : "no lease"});
+  const std::string state = !d.error().empty() ? "calls fail"
+                            : api::is_heartbeat_overdue(d)
+                                ? "no response"
+                                : with_unit("%.1f", d.heartbeat_ms(), "ms") + " for a commit";
+  to.push_back({"database", d.lease() ? state + ", lease held" : "no lease"});
   if (d.has_synchronous_standby()) {
     to.push_back({"  synchronous standby", d.synchronous_standby() ? "yes" : "no"});
     to.push_back({"  oldest snapshot", number(d.oldest_snapshot_s()) + " s, " +

@@ -226,6 +226,7 @@ int import_folders(const proto::Config& c, const std::vector<std::string>& folde
   bool complete = true;
   for (const std::string& folder : folders) {
     std::vector<std::string> errors = import_folder(folder, writer);
+    writer.flush();
     if (!writer.status().ok()) {
       std::cerr << folder << ": the import is incomplete: " << writer.status().message()
                 << ". Run the command again to finish it\n";

@@ -89,6 +89,7 @@ postgresql::database::options database_port::options_of(const proto::Config& c) 
           .bytes_max = c.store().postgresql().bytes_max(),
           .cluster = std::move(own),
           .replicated_storage = c.store().postgresql().replicated_storage(),
+          .asynchronous_commit = c.store().postgresql().asynchronous_commit(),
           .times = {c.store().postgresql().lease_ms()}};
 }
 

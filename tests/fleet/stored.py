@@ -113,6 +113,7 @@ def copy_of_template(plan):
         (server.folder / "primary").write_text(data.name)
         (server.folder / "ports").write_text("".join(f"{port}\n" for port in server.ports))
         with open(data / "postgresql.conf", "a") as settings:
-            settings.write("synchronous_standby_names = 'ANY 1 (*)'\n")
+            names = ",".join(f"s{port}" for port in server.ports)
+            settings.write(f"synchronous_standby_names = 'ANY 1 ({names})'\n")
             settings.write("wal_keep_size = 1GB\nwal_recycle = on\n")  # the template keeps no WAL
         yield server.start().database()

@@ -52,7 +52,7 @@ create() { # ports...
     printf '%s\n' "listen_addresses = '127.0.0.1'" "unix_socket_directories = ''" \
       "max_connections = 200" "wal_keep_size = 512MB" "wal_retrieve_retry_interval = 200ms" \
       "${POSTGRESQL_SETTINGS-}"
-    [ $# = 1 ] || echo "synchronous_standby_names = 'ANY 1 (*)'"
+    [ $# = 1 ] || echo "synchronous_standby_names = 'ANY 1 ($(printf 's%s\n' "$@" | paste -sd,))'"
   } >>"$folder/$1/postgresql.conf"
   echo "$1" >"$folder/primary"
   printf '%s\n' "$@" >"$folder/ports"

@@ -36,7 +36,7 @@ def assert_delivers(first, second):
 
 def test_a_host_that_refuses_the_login_does_not_hide_the_next(database, make_postgresql, make_node):
     url = url_at(database, make_postgresql().primary, database.server.primary)
-    node = make_node(database.config(url=url))
+    node = make_node(database.config(url=url, asynchronous_commit=True))
     assert_delivers(node, node)
 
 
@@ -189,6 +189,36 @@ def test_statements_are_prepared_on_each_direct_connection(
         assert publisher.publish_acked("t", "x") == 0
     backends = int(database.sql("SELECT count(DISTINCT backend) FROM public.uses"))
     assert backends == (0 if pool_mode else 2)
+
+
+@pytest.mark.parametrize(
+    "pool_mode, setting, accepted, expected",
+    [
+        (None, "remote_write", False, "on"),
+        ("transaction", "off", False, "on"),
+        (None, "remote_apply", False, "remote_apply"),
+        (None, "off", True, "off"),
+    ],
+)
+def test_a_node_raises_synchronous_commit_unless_it_accepts_less(
+    database, pgbouncer, make_node, pool_mode, setting, accepted, expected
+):
+    database.sql(f"ALTER ROLE {database.name} SET synchronous_commit = {setting}")
+    config = pgbouncer(database, pool_mode, 10) if pool_mode else database.config()
+    config["store"]["postgresql"]["asynchronous_commit"] = accepted
+    node = make_node(config)
+    # A deferred trigger sees the setting with which the transaction commits.
+    database.sql("""CREATE TABLE public.levels(of_table text, level text);
+        CREATE FUNCTION public.note() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER AS $$ BEGIN
+          INSERT INTO public.levels VALUES (TG_TABLE_NAME, current_setting('synchronous_commit'));
+          RETURN NULL; END $$""")
+    for table in ("chunk", "node", "subscription"):
+        database.sql(f"""CREATE CONSTRAINT TRIGGER note AFTER INSERT OR UPDATE ON dunlin.{table}
+            INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION public.note()""")
+    assert_delivers(node, node)
+    wait_until(lambda: database.sql("SELECT count(DISTINCT of_table) FROM public.levels") == "3")
+    assert database.sql("SELECT DISTINCT level FROM public.levels") == expected
+    assert "synchronous_commit" not in troubles(node)
 
 
 def test_a_connection_that_loses_a_statement_stops_preparing(database, make_node):

@@ -336,9 +336,11 @@ def test_a_cancelled_wait_for_the_standby_is_no_commit(make_postgresql, make_nod
 
 
 def test_unsafe_settings_are_reported_but_replicated_storage_is_not(database, make_node):
-    database.sql(f"ALTER ROLE {database.name} SET synchronous_commit = remote_write")
+    node = make_node(database.config())
+    wait_until(lambda: "fsync = off" in troubles(node), what=lambda: troubles(node))
+    node.await_log("fsync = off")
+    node.stop()
     node = make_node(database.config(replicated_storage=True))
-    for setting in ("fsync = off", "synchronous_commit = remote_write"):
-        wait_until(lambda s=setting: s in troubles(node), what=lambda: troubles(node))
-        node.await_log(setting)
-    assert "standby" not in troubles(node) and "database_without_standby" not in node.log()
+    wait_until(lambda: node.api.metrics()["dunlin_database_synchronous_standby", ()] == 1)
+    for text in ("standby", "fsync"):
+        assert text not in troubles(node) + node.log()

@@ -48,9 +48,9 @@ def test_a_node_says_what_to_correct_and_starts_when_it_is_corrected(database, m
     sql(f"ALTER DATABASE other_{name} RENAME TO {name}")
     await_refusal(node, "the role needs CREATE on the database")
     assert "no lease" in dunlin(node, "status")[1]
-    sql(f"ALTER DATABASE {name} SET synchronous_commit = off")
+    sql(f"ALTER DATABASE {name} SET default_transaction_isolation = serializable")
     sql(f"ALTER DATABASE {name} OWNER TO {name}")
-    await_refusal(node, "synchronous_commit is off")
+    await_refusal(node, "default_transaction_isolation is serializable")
     sql(f"ALTER DATABASE {name} RESET ALL")
     offline(node.await_ready(), "s", "t")
     for secret in ("a-wrong-password", database.password):
@@ -92,9 +92,9 @@ CREATE TRIGGER no_space BEFORE INSERT ON dunlin.chunk FOR EACH ROW EXECUTE FUNCT
             "must own the schemas",
         ),
         (
-            "ALTER DATABASE {0} SET synchronous_commit = off",
+            "ALTER DATABASE {0} SET default_transaction_isolation = serializable",
             "ALTER DATABASE {0} RESET ALL",
-            "synchronous_commit is off, so acknowledged messages could be lost; set it to on",
+            "default_transaction_isolation is serializable; set it to read committed",
         ),
         (
             DISK_FULL,
@@ -102,7 +102,7 @@ CREATE TRIGGER no_space BEFORE INSERT ON dunlin.chunk FOR EACH ROW EXECUTE FUNCT
             "the database's disk is full: free space or enlarge the volume",
         ),
     ],
-    ids=["read-only", "privilege", "asynchronous-commit", "disk-full"],
+    ids=["read-only", "privilege", "isolation", "disk-full"],
 )
 def test_nothing_is_acknowledged_until_the_repair(database, make_node, fault, repair, advice):
     node = make_node(database.config())

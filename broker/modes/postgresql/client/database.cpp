@@ -153,14 +153,17 @@ absl::Status database::join() {
   if (status.ok()) status = check_not_being_restored(connection_);
   if (status.ok()) status = install_schema(connection_, options_.files);
   if (status.ok()) status = check_protections(connection_, schema_, options_.cluster);
+  if (status.ok() && !options_.replicated_storage && !options_.asynchronous_commit)
+    status = check_first_standby(connection_, options_.to);
   if (status.ok()) status = check_cluster(connection_, schema_, options_.cluster);
   if (status.ok()) status = repair_restore(connection_, schema_);
   if (status.ok()) status = connect_lanes();
   if (!status.ok()) return status;
   const auto joined = connection_.execute(
-      "SELECT * FROM " + schema_ + ".join_cluster($1,$2,$3,$4,$5)",
+      "SELECT * FROM " + schema_ + ".join_cluster($1,$2,$3,$4,$5,$6)",
       parameters(process_, text{options_.node_name}, static_cast<int32_t>(lanes_.size()),
-                 first_serial_of(process_), static_cast<int32_t>(lease_ms())));
+                 first_serial_of(process_), static_cast<int32_t>(lease_ms()),
+                 options_.asynchronous_commit));
   if (!joined.ok()) return joined.status();
   record_protections();  // before the node can become ready
   const std::lock_guard lock(mutex_);
@@ -297,8 +300,8 @@ void database::load_routes_without_lane() {
 void database::inspect_server() {
   if (inspected_ms_ != 0 && boot_clock_ms() < inspected_ms_ + inspect_every_ms) return;
   inspected_ms_ = boot_clock_ms();
-  const auto result = connection_.execute("SELECT * FROM " + schema_ + ".inspect_server($1)",
-                                          parameters(node_id_.load()));
+  const auto result = connection_.execute("SELECT * FROM " + schema_ + ".inspect_server($1,$2)",
+                                          parameters(node_id_.load(), options_.replicated_storage));
   if (!result.ok()) return;
   const row r = (*result)[0];
   const auto failed = connection_.execute("SELECT * FROM " + schema_ + ".failed_sessions($1)",
@@ -314,13 +317,13 @@ void database::inspect_server() {
     if (std::ranges::count(reported, health_.unsafe_settings.emplace_back(setting.bytes())) == 0)
       log::warn("database_setting_unsafe",
                 {{"setting", health_.unsafe_settings.back()},
-                 {"hint", "a crash can lose acknowledged messages; restore PostgreSQL's default"}});
-  const bool is_replicated = r[0].boolean() || options_.replicated_storage;
+                 {"hint", "acknowledged messages can be lost; see `dunlin status`"}});
+  const bool is_replicated = r[0].boolean();
   if (!is_replicated && health_.synchronous_standby.value_or(true))
     log::warn("database_without_standby",
               {{"hint",
-                "acknowledged messages are on one disk only, and a failover can lose them; set "
-                "synchronous_standby_names"}});
+                "acknowledged messages are on one disk only, and a failover can lose them; name "
+                "the standbys in synchronous_standby_names"}});
   health_.synchronous_standby = is_replicated;
   health_.oldest_snapshot_transactions = static_cast<uint64_t>(r[1].int64());
   health_.oldest_snapshot_s = static_cast<uint64_t>(r[2].int64());

@@ -68,7 +68,8 @@ class database {
     std::string node_name{};
     uint64_t bytes_max = 0;  // 0: unlimited
     cluster_identity cluster{};
-    bool replicated_storage = false;  // stands for a synchronous standby
+    bool replicated_storage = false;   // stands for a synchronous standby
+    bool asynchronous_commit = false;  // the configuration accepts the loss of commits
     lease_times times{};
     std::span<const sql_file> files = sql_files();
   };

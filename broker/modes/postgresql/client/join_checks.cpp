@@ -119,6 +119,19 @@ absl::Status check_protections(connection& c, const std::string& schema,
   return own.check_protections(recorded);
 }
 
+absl::Status check_first_standby(connection& c, const server& to) {
+  if (settings_by_host(to.url).size() < 2) return absl::OkStatus();
+  const auto is_safe = c.execute(
+      "SELECT current_setting('synchronous_standby_names') <> '' "
+      "OR EXISTS (SELECT FROM dunlin.node)");
+  if (!is_safe.ok() || (*is_safe)[0][0].boolean()) return is_safe.status();
+  return absl::UnavailableError(
+      "store.postgresql.url lists several servers, but no standby is synchronous, so a failover "
+      "would lose acknowledged messages; name the standbys in synchronous_standby_names. If the "
+      "storage is replicated, set `store.postgresql.replicated_storage: true`. To accept the loss, "
+      "set `store.postgresql.asynchronous_commit: true`");
+}
+
 absl::Status check_cluster(connection& c, const std::string& schema, const cluster_identity& own) {
   if (own.name.empty()) return absl::OkStatus();
   const auto named =

@@ -51,6 +51,10 @@ absl::Status check_not_replaced(connection& c, const cluster_identity& own);
 absl::Status check_protections(connection& c, const std::string& schema,
                                const cluster_identity& own);
 
+// Refuses a database that no node has joined yet, if `to` lists servers to fail over to and commits
+// wait for none. After the first join, a missing standby must not keep a node from starting.
+absl::Status check_first_standby(connection& c, const server& to);
+
 // Refuses the database of another cluster. `schema` has the functions.
 absl::Status check_cluster(connection& c, const std::string& schema, const cluster_identity& own);
 

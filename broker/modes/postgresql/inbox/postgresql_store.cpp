@@ -216,6 +216,9 @@ void postgresql_store::release(std::vector<release_request> all, reply<release_r
   std::vector<key> ids;
   ids.reserve(all.size());
   for (const request& r : all) ids.push_back(r.of.id);
+  std::vector<key> over_limit;
+  for (const request& r : all)
+    if (r.is_over_limit) over_limit.push_back(r.of.id);
   parameters p(
       named("ids", column(ids)),
       named("claims", column<int64_t>(all, [](const request& r) { return r.of.claim; })),
@@ -234,7 +237,8 @@ void postgresql_store::release(std::vector<release_request> all, reply<release_r
       named("finished_froms", std::move(finished_froms)),
       named("finished_tos", std::move(finished_tos)),
       named("resumes", column<bytea, true>(all, &request::resume)),
-      named("will_waits_s", column<int64_t>(all, &request::will_waited_s)));
+      named("will_waits_s", column<int64_t>(all, &request::will_waited_s)),
+      named("over_limit", column(over_limit)));
   const auto decode = [ids = std::move(ids)](result_reader& in) {
     release_result r;
     for (auto i = static_cast<size_t>(in.int32()); i < ids.size(); ++i)

@@ -158,13 +158,14 @@ void session_link::check_later() {
 }
 
 // The end of a connection waits for the packets behind a subscription change, which a dead node can
-// hold up for seconds. A will delay runs meanwhile, until the client returns.
+// hold up for seconds. A will delay runs meanwhile, until the client returns. In an outage
+// no client can return, so the delay starts again.
 void session_link::watch_for_close() {
   const core::session_state& state = session_.state();
   if (!rounds_ || !state.has_will() || state.last_will().delay_s == 0) return;
   check_later();
   if (order_.pending_end() != core::packet_order::ending::closed) return;
-  if (closed_at_ms_ == 0) closed_at_ms_ = session_.home().now_ms();
+  if (closed_at_ms_ == 0 || !shared_.store->has_lease()) closed_at_ms_ = session_.home().now_ms();
   closed_for_ms_ = session_.home().now_ms() - closed_at_ms_;
 }
 
@@ -351,11 +352,13 @@ void session_link::release_if_done() {
   const size_t returned = cursor_.withdraw(state.to_client);
   session_.home().count().published.sub(returned);
   session_.home().count().queued.sub(returned);
-  // The limit stops growth. It ends no session that has been offline before or is changing nodes.
+  // The limit stops growth, so it ignores a session that was offline before or is changing nodes.
   const node_context& n = session_.node();
   if (r.expiry_s > 0 && !resumed_ && !phase_.is_revoked() && !n.draining &&
-      n.inboxes->offline_sessions >= n.limits().offline_sessions_max())
-    r.expiry_s = 0;
+      n.inboxes->offline_sessions >= n.limits().offline_sessions_max()) {
+    r.is_over_limit = r.at.acked < known_end();
+    if (!r.is_over_limit) r.expiry_s = 0;
+  }
   request(requests::release_session{std::move(r), std::move(closing_)});
 }
 

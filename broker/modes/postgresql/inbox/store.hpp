@@ -131,6 +131,8 @@ struct release_request {
   std::vector<position_range> finished = {};
   std::string resume = {};     // for the next owner; the database does not read it
   uint32_t will_waited_s = 0;  // the part of the will delay that has passed already
+  // It exceeds limits.offline_sessions_max. A session without messages expires, or else this one.
+  bool is_over_limit = false;
 };
 
 struct release_result {

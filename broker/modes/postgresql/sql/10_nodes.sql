@@ -47,10 +47,12 @@ BEGIN
   IF current_setting('client_min_messages') = 'error' THEN
     PERFORM set_config('client_min_messages', 'warning', true);
   END IF;
-  IF current_setting('synchronous_commit') = 'off' OR current_setting('synchronous_commit') = 'local'
-      AND current_setting('synchronous_standby_names') <> '' THEN
-    RAISE 'synchronous_commit is %, so acknowledged messages could be lost; set it to on',
-      current_setting('synchronous_commit') USING ERRCODE = 'DN003';
+  -- In each transaction, because a pooler may run the next one in another backend. A node relies on
+  -- the commits of the others, so all must accept less.
+  IF current_setting('synchronous_commit') NOT IN ('on', 'remote_apply') THEN
+    IF (SELECT bool_and(asynchronous_commit) FROM dunlin.node WHERE NOT expelled) IS NOT TRUE THEN
+      PERFORM set_config('synchronous_commit', 'on', true);
+    END IF;
   END IF;
   IF current_setting('transaction_isolation') <> 'read committed' THEN
     RAISE 'default_transaction_isolation is %; set it to read committed for this role',
@@ -121,24 +123,22 @@ END $$;
 CREATE FUNCTION confirm() RETURNS bool LANGUAGE plpgsql AS $$
 BEGIN
   IF pg_is_in_recovery() THEN RAISE 'the server is a standby' USING ERRCODE = '25006'; END IF;
-  IF current_setting('client_min_messages') = 'error' THEN  -- as in check_settings()
-    PERFORM set_config('client_min_messages', 'warning', true);
-  END IF;
-  RETURN pg_logical_emit_message(true, 'dunlin', '') IS NOT NULL;
+  RETURN check_settings() AND pg_logical_emit_message(true, 'dunlin', '') IS NOT NULL;
 END $$;
 
 -- The lease -----------------------------------------------------------------------------------------
 -- The lock timeouts keep backends from piling up behind a commit that waits for a standby.
 
-CREATE FUNCTION join_cluster(p uuid, node_name text, lanes int, first_serial bigint, lease int)
+CREATE FUNCTION join_cluster(p uuid, node_name text, lanes int, first_serial bigint, lease int,
+                             accepts_less bool)
 RETURNS TABLE(node_id int, cluster_id uuid) LANGUAGE plpgsql SET lock_timeout = '1s' AS $$
 BEGIN
-  PERFORM check_settings();
-  INSERT INTO node(process, name, checks_secret, lease_ms, keeps_backlogs)
-    VALUES (p, node_name, true, lease, true)
+  INSERT INTO node(process, name, checks_secret, lease_ms, keeps_backlogs, asynchronous_commit)
+    VALUES (p, node_name, true, lease, true, accepts_less)
     ON CONFLICT (process) DO UPDATE SET name = node_name WHERE NOT node.expelled
     RETURNING id INTO node_id;
   IF NOT FOUND THEN RAISE 'this node was expelled' USING ERRCODE = 'DN001'; END IF;
+  PERFORM check_settings();
   INSERT INTO lane(node, lane, serial)
     SELECT node_id, l, first_serial FROM generate_series(0, lanes - 1) l ON CONFLICT DO NOTHING;
   RETURN QUERY SELECT node_id, id FROM cluster;
@@ -157,8 +157,9 @@ DECLARE
   work bigint[] := CASE WHEN reports_work THEN due_work() END;
 BEGIN
   PERFORM check_settings();
+  INSERT INTO outage SELECT * FROM unrecorded_outage() ON CONFLICT DO NOTHING;
   UPDATE node n
-    SET beat = n.beat + renews::int, routes_seen = greatest(n.routes_seen, routes),
+    SET beat_at = now(), beat = n.beat + renews::int, routes_seen = greatest(n.routes_seen, routes),
       address = own_address
     WHERE n.process = p AND NOT n.expelled RETURNING n.beat INTO written;
   IF NOT FOUND THEN RAISE 'this node was expelled' USING ERRCODE = 'DN001'; END IF;
@@ -170,12 +171,24 @@ BEGIN
     FROM node n, routes_version v ORDER BY n.id;
 END $$;
 
+CREATE FUNCTION transactions_of(n int) RETURNS text[] LANGUAGE sql AS $$
+  SELECT ARRAY(SELECT xmax::text FROM lane WHERE node = n UNION ALL SELECT xmax::text FROM node WHERE id = n) $$;
+
+-- A backend belongs to its login. The role that the login has set may neither see nor end it.
+CREATE FUNCTION end_backends(transactions text[], only_stalled bool) RETURNS void
+LANGUAGE plpgsql SET role = 'none' AS $$
+BEGIN
+  PERFORM pg_terminate_backend(a.pid) FROM pg_stat_activity a
+    WHERE a.usename = session_user AND a.pid <> pg_backend_pid() AND a.backend_xid::text = ANY(transactions)
+      AND (NOT only_stalled OR a.wait_event_type = 'Client' AND a.xact_start < now() - interval '10 s');
+END $$;
+
 -- Expels node `n` unless it has beaten since `seen`; with NULL, in any case. Deleting its lanes waits
 -- for its open writes, so whoever sees the expulsion sees all that the node has ever acknowledged.
 CREATE FUNCTION expel(n int, seen bigint) RETURNS bool LANGUAGE plpgsql SET lock_timeout = '1s' AS $$
 DECLARE counted bigint;
 BEGIN
-  PERFORM set_config('client_min_messages', 'warning', true);  -- as in check_settings()
+  PERFORM check_settings();
   -- One expeller at a time, so that whoever else holds these rows is a backend of that node.
   IF NOT pg_try_advisory_xact_lock(1685417580, n) THEN RETURN false; END IF;
   BEGIN
@@ -186,9 +199,7 @@ BEGIN
       SELECT coalesce(sum(bytes), 0) INTO counted FROM gone;
   EXCEPTION WHEN lock_not_available THEN
     -- A frozen client can keep its transaction open for ever. The next attempt finds the rows free.
-    PERFORM pg_terminate_backend(a.pid) FROM pg_stat_activity a
-      WHERE a.usename = current_user AND a.pid <> pg_backend_pid() AND a.backend_xid::text IN (
-        SELECT xmax::text FROM lane WHERE node = n UNION ALL SELECT xmax::text FROM node WHERE id = n);
+    PERFORM end_backends(transactions_of(n), only_stalled => false);
     RETURN false;
   END;
   IF counted <> 0 THEN UPDATE cluster SET bytes = bytes + counted; END IF;
@@ -202,26 +213,35 @@ BEGIN
   RETURN NOT EXISTS (SELECT FROM node WHERE NOT expelled);
 END $$;
 
+-- Whether a logical subscriber or an archiver can confirm a commit in place of a standby. Without
+-- pg_read_all_stats, only its name tells an archiver from a standby.
+CREATE FUNCTION has_false_standby() RETURNS bool LANGUAGE sql AS $$
+  SELECT current_setting('synchronous_standby_names') LIKE '%*%'
+    AND (EXISTS (SELECT FROM pg_replication_slots WHERE slot_type = 'logical')
+      OR EXISTS (SELECT FROM pg_stat_replication
+        WHERE coalesce(sync_state <> 'async' AND replay_lsn IS NULL, application_name ~ 'receive_?wal'))) $$;
+
 -- Also ends the backends of connections that node `n` has abandoned in the middle of a request: the
 -- server may not notice that for hours, and they hold their locks meanwhile.
-CREATE FUNCTION inspect_server(n int)
+CREATE FUNCTION inspect_server(n int, replicated_storage bool)
 RETURNS TABLE(synchronous_standby bool, snapshot_transactions bigint, snapshot_seconds bigint,
               unsafe_settings text[], replay_lag_seconds bigint, hides_standbys bool)
 LANGUAGE plpgsql SET lock_timeout = '1s' AS $$
+DECLARE
+  standbys text := current_setting('synchronous_standby_names');
+  is_false bool := NOT replicated_storage AND has_false_standby();
 BEGIN
-  PERFORM pg_terminate_backend(a.pid) FROM pg_stat_activity a
-    WHERE a.usename = current_user AND a.wait_event_type = 'Client'
-      AND a.xact_start < now() - interval '10 s' AND a.backend_xid::text IN (
-        SELECT xmax::text FROM lane WHERE node = n UNION ALL SELECT xmax::text FROM node WHERE id = n);
+  PERFORM check_settings(), end_backends(transactions_of(n), only_stalled => true);
   -- Without pg_read_all_stats, other roles' backends show their xmin but not their start time.
-  RETURN QUERY SELECT current_setting('synchronous_standby_names') <> '',
+  RETURN QUERY SELECT replicated_storage
+        OR standbys <> '' AND NOT is_false AND current_setting('synchronous_commit') NOT IN ('off', 'local'),
       greatest(max(age(a.backend_xmin)), max(age(a.backend_xid)),
                (SELECT max(age(r.xmin)) FROM pg_replication_slots r), 0)::bigint,
       greatest(extract(epoch FROM now() - min(a.xact_start)), 0)::bigint,
-      ARRAY(SELECT u.name || ' = ' || u.value
-        FROM (VALUES ('fsync', 'off'), ('full_page_writes', 'off'),
-                     ('synchronous_commit', 'remote_write')) u(name, value)
-        WHERE current_setting(u.name) = u.value),
+      -- Storage that replicates itself also has its own ways to make a page durable.
+      ARRAY(SELECT u || ' = off' FROM unnest(ARRAY['fsync', 'full_page_writes']) u
+          WHERE current_setting(u) = 'off' AND NOT replicated_storage
+        UNION ALL SELECT 'synchronous_standby_names = ' || standbys WHERE is_false),
       -- replay_lag is NULL for a standby that has caught up; a backup has no replay_lsn.
       (SELECT floor(max(coalesce(extract(epoch FROM r.replay_lag), 0)))::bigint
         FROM pg_stat_replication r WHERE r.replay_lsn IS NOT NULL),
@@ -235,4 +255,3 @@ COMMENT ON FUNCTION check_settings IS 'inherits';
 COMMENT ON FUNCTION counted_bytes IS 'inherits';
 COMMENT ON FUNCTION count_bytes IS 'inherits';
 COMMENT ON FUNCTION finish IS 'inherits';
-COMMENT ON FUNCTION confirm IS 'inherits';

@@ -328,6 +328,9 @@ BEGIN
       number := nextval('claim_number');
       UPDATE session SET claim = number, pace = number WHERE id = c.id;
     END IF;
+    IF outcome IS NULL AND (s.expires <= now() OR s.will IS NOT NULL AND s.will_due <= now()) THEN
+      s := extend_deadlines(s);
+    END IF;
     IF outcome IS NULL AND s.claim > c.known_claim THEN
       outcome := outcome_outdated();
     ELSIF outcome IS NULL AND reports_foreign[c.at]
@@ -408,6 +411,21 @@ BEGIN
                FROM received p WHERE p.queue = s.queue) r;
 END $$;
 
+-- Part of release(), for a session with messages that is over limits.offline_sessions_max. Makes the
+-- newest session without messages expire in its place, or else that one. No index finds those, so it
+-- looks at a sample: ids are hashes.
+CREATE FUNCTION make_room_for(newcomer uuid) RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+  sample uuid[] := ARRAY((SELECT id FROM session WHERE id >= newcomer ORDER BY id LIMIT 128)
+               UNION ALL (SELECT id FROM session WHERE id < newcomer ORDER BY id DESC LIMIT 128));
+BEGIN
+  -- Without an expiry interval, no outage extends it.
+  UPDATE session SET expiry_s = 0, expires = now(), will_due = least(will_due, now()), due = now()
+    WHERE id = (SELECT id FROM session WHERE id = ANY(sample) AND node IS NULL AND client_id IS NOT NULL
+                  AND expires > now() AND (messages = 0 OR id = newcomer)
+                ORDER BY messages, queue DESC LIMIT 1 FOR UPDATE SKIP LOCKED);
+END $$;
+
 -- `finished_counts` says how many of the finished ranges belong to each session.
 -- `will_grace_s`: with flag_will_is_soft(), the will waits at least this long for its client to return.
 -- `will_waits_s`: the part of each will delay that has passed already.
@@ -416,7 +434,8 @@ CREATE FUNCTION release(n int, ids uuid[], claims bigint[], had_client bool[], k
                         expiries bigint[], flag_sets int[], acks bigint[], releases bigint[],
                         sents bigint[], routed_queues bigint[], routed_packets int[],
                         will_grace_s int, finished_counts int[], finished_froms bigint[],
-                        finished_tos bigint[], resumes bytea[], will_waits_s bigint[] DEFAULT '{}')
+                        finished_tos bigint[], resumes bytea[], will_waits_s bigint[] DEFAULT '{}',
+                        over_limit uuid[] DEFAULT '{}')
 RETURNS bytea
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET enable_hashjoin = off
 SET enable_mergejoin = off SET plan_cache_mode = force_generic_plan AS $$
@@ -485,6 +504,9 @@ BEGIN
   IF plain IS NOT NULL THEN
     PERFORM release_plain(plain, reached, ids, expiries, flag_sets, releases, sents, resumes);
   END IF;
+  IF over_limit <> '{}' THEN
+    PERFORM make_room_for(i) FROM unnest(over_limit) i WHERE i = ANY(ids[:reached]);
+  END IF;
   UPDATE received SET routed = true WHERE ctid = ANY(ARRAY(
     SELECT (SELECT r.ctid FROM received r WHERE r.queue = u.queue AND r.packet = u.packet)
       FROM unnest(routed_queues, routed_packets) u(queue, packet)));
@@ -512,7 +534,9 @@ CREATE FUNCTION sweep(n int, grace_s int, most int) RETURNS bytea
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off
 SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
-  gone int[] := ARRAY(SELECT id FROM node WHERE expelled_at <= now() - grace_s * interval '1 s');
+  had_outage bool := EXISTS (SELECT FROM recent_outages());
+  gone int[] := ARRAY(SELECT id FROM node WHERE expelled_at <= now() - grace_s * interval '1 s'
+    AND (NOT had_outage OR after_outages(expelled_at + grace_s * interval '1 s', grace_s) <= now()));
   s session; number bigint; looked int := 0; result bytea := '';
   failed uuid[] := ARRAY(SELECT id FROM failed_session WHERE sweep_after > now());
   has_groups bool := EXISTS (SELECT FROM subscription WHERE options & option_group() <> 0);
@@ -539,6 +563,7 @@ BEGIN
     looked := looked + 1;
     BEGIN
       CONTINUE WHEN has_groups AND members = '{}' AND groups_of(s) <> '{}';
+      IF had_outage THEN s := extend_deadlines(s); END IF;
       IF s.node IS NOT NULL THEN s := orphaned(s); END IF;
       IF s.will IS NULL OR s.will_due > now() THEN PERFORM park(s); CONTINUE; END IF;
       number := nextval('claim_number');
@@ -557,6 +582,7 @@ BEGIN
   PERFORM sweep_failed_sessions();
   PERFORM sweep_bodies(most);
   PERFORM sweep_left_groups();
+  IF had_outage THEN PERFORM forget_outages(); END IF;
   DELETE FROM mail WHERE node = ANY(gone);
   DELETE FROM node WHERE id = ANY(ARRAY(
     SELECT x.id FROM node x WHERE x.expelled_at <= now() - interval '1 hour'

@@ -14,6 +14,7 @@ CREATE FUNCTION write_audit(kinds bytea[], ids bytea[], texts bytea[], entries b
 RETURNS void LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off AS $$
 DECLARE k bytea;
 BEGIN
+  PERFORM check_settings();
   INSERT INTO audit SELECT * FROM unnest(kinds, ids, texts, entries) ON CONFLICT DO NOTHING;
   IF kept_max = 0 THEN RETURN; END IF;
   FOREACH k IN ARRAY audit_kinds() LOOP
