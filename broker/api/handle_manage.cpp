@@ -44,6 +44,8 @@ void list_troubles(const std::shared_ptr<const node_provider>& p, const request&
       add_disk_troubles(storage::open_write::oldest(), own);
       add_wait_troubles(metrics::wait_gauge::totals().lasting, own);
       add_backlog_troubles(p->backlogs->show(), own);
+      const node_facts now = p->node();
+      add_session_troubles(now.offline_sessions, now.offline_sessions_max, own);
       add_recent_troubles(own);
       if (metrics::has_recent_amqp_dead_letters()) add_amqp_dead_letters(own);
       if (metrics::has_recent_amqp_repeated_returns()) add_amqp_repeated_returns(own);

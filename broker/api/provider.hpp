@@ -54,6 +54,7 @@ struct node_facts {
   std::string name;
   double uptime_s = 0;
   int64_t connections = 0, sessions = 0, subscriptions = 0, retained_messages = 0;
+  uint64_t offline_sessions = 0, offline_sessions_max = 0;  // with PostgreSQL, of the cluster
   uint32_t reactors = 0;
   std::string_view roles = "none";  // or tried, enforced
   bool store_refuses = false, configuration_refused = false, login_service_fails = false;

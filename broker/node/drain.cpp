@@ -42,6 +42,7 @@ class drainage {
                 : closing_max,
          [this] { return clients() == 0; });
     if (context.disk) await_publishes(others ? answer_max : closing_max);
+    if (context.disk && !context.clustered) await_status_events();
     if (context.inboxes)
       wait(at_most_, [&] { return context.inboxes->unfinished == 0; });
     else if (others)
@@ -94,6 +95,15 @@ class drainage {
     pending_publishers pending(node_.context());
     const auto passed = std::chrono::duration_cast<milliseconds>(clock::now() - begin_);
     wait(std::min(at_most_, passed + longest), [&] { return pending.none(); });
+  }
+
+  // They pass the store on their way to the rules, which stop next.
+  void await_status_events() {
+    if (node_.context().status_rules.empty()) return;
+    const auto passed = std::make_shared<std::atomic<bool>>(false);
+    node_.context().disk->write({}, [passed](bool) { *passed = true; });
+    const auto waited = std::chrono::duration_cast<milliseconds>(clock::now() - begin_);
+    wait(waited + closing_max, [&] { return passed->load(); });
   }
 
   // Without other nodes, what is in memory alone ends with the process.

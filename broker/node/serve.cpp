@@ -31,6 +31,7 @@
 #include "broker/config/reloader.hpp"
 #include "broker/config/to_settings.hpp"
 #include "broker/modes/disk/session/orderly_stop.hpp"
+#include "broker/modes/disk/session/stored_connections.hpp"
 #include "broker/modes/disk/store/disk_store.hpp"
 #include "broker/node/backends/backend.hpp"
 #include "broker/node/backends/catalog_rules.hpp"
@@ -62,6 +63,7 @@
 #include "broker/operate/metrics/metrics.hpp"
 #include "broker/operate/metrics/upkeep.hpp"
 #include "broker/product/openapi.hpp"
+#include "broker/routing/inbox_gate.hpp"
 #include "storage/batch_interval.hpp"
 #include "storage/copy_database.hpp"
 #include "storage/volume.hpp"
@@ -108,6 +110,8 @@ class service {
 
  private:
   std::shared_ptr<api::provider> provide();
+  api::node_facts facts(const std::vector<const metrics::counters*>& counters);
+  uint64_t offline_sessions();  // with PostgreSQL, of the whole cluster
   std::vector<std::string> not_ready();
   absl::Status open_store();
   absl::Status start_http();
@@ -119,6 +123,7 @@ class service {
   void reload_certificates(operate::reload_outcome& told);
   std::vector<std::string> put_in_force(const config& wanted, const operate::changes& changed);
 
+  const std::chrono::steady_clock::time_point began_ = std::chrono::steady_clock::now();
   const loaded_config& started_;
   const config& config_;  // that it was started with
   node node_;
@@ -196,6 +201,7 @@ absl::Status service::start() {
   commands_.start();
   if (database_) database_->take_over_spools([this] { return backend_->rules(); });
   begin_last_wills(node_);
+  report_lost_connections(node_.context());
   if (auto s = node_.start_listeners(); !s.ok()) return s;
   log_openness(config_);
   log_connection_limit(config_.limits());
@@ -298,31 +304,40 @@ std::vector<std::string> service::not_ready() {
   return {};
 }
 
+uint64_t service::offline_sessions() {
+  const node_context& n = node_.context();
+  return n.inboxes ? n.inboxes->offline_sessions.load() : n.offline_sessions.load();
+}
+
+api::node_facts service::facts(const std::vector<const metrics::counters*>& counters) {
+  using metrics::total;
+  const metrics::counters& stored = node_.database_counts();
+  api::node_facts f;
+  f.name = config_.node().name();
+  f.uptime_s = std::chrono::duration<double>(std::chrono::steady_clock::now() - began_).count();
+  f.connections = total(counters, &metrics::counters::connections);
+  f.sessions = total(counters, &metrics::counters::sessions) + stored.sessions.value();
+  f.subscriptions =
+      total(counters, &metrics::counters::subscriptions) + stored.subscriptions.value();
+  f.retained_messages = total(counters, &metrics::counters::retained_messages);
+  f.offline_sessions = offline_sessions();
+  f.offline_sessions_max = node_.shared_settings()->limits.offline_sessions_max();
+  f.reactors = static_cast<uint32_t>(counters.size());
+  if (const auto roles = node_.shared_settings()->roles)
+    f.roles = roles->enforced() ? "enforced" : "tried";
+  f.store_refuses = node_.context().disk && node_.context().disk->count().refuses;
+  f.configuration_refused = refused_;
+  f.login_service_fails = catalog::service_fails();
+  return f;
+}
+
 std::shared_ptr<api::provider> service::provide() {
   auto p = std::make_shared<api::provider>();
   p->faults = [this] { return stalled_reactors(node_.context().watches, monotonic_ms()); };
   p->not_ready = [this] { return not_ready(); };
   std::vector<const metrics::counters*> counters;
   for (auto* r : node_.reactors()) counters.push_back(&r->count());
-  p->node = [this, counters, started = std::chrono::steady_clock::now()] {
-    using metrics::total;
-    const metrics::counters& stored = node_.database_counts();
-    api::node_facts f;
-    f.name = config_.node().name();
-    f.uptime_s = std::chrono::duration<double>(std::chrono::steady_clock::now() - started).count();
-    f.connections = total(counters, &metrics::counters::connections);
-    f.sessions = total(counters, &metrics::counters::sessions) + stored.sessions.value();
-    f.subscriptions =
-        total(counters, &metrics::counters::subscriptions) + stored.subscriptions.value();
-    f.retained_messages = total(counters, &metrics::counters::retained_messages);
-    f.reactors = static_cast<uint32_t>(counters.size());
-    if (const auto roles = node_.shared_settings()->roles)
-      f.roles = roles->enforced() ? "enforced" : "tried";
-    f.store_refuses = node_.context().disk && node_.context().disk->count().refuses;
-    f.configuration_refused = refused_;
-    f.login_service_fails = catalog::service_fails();
-    return f;
-  };
+  p->node = [this, counters] { return facts(counters); };
   provide_rules(*p, *backend_);
   p->metrics = [this, counters](const std::vector<rules::rule_status>& statuses,
                                 const std::optional<operate::cluster_facts>& cluster) {
@@ -335,6 +350,8 @@ std::shared_ptr<api::provider> service::provide() {
             {.configuration_refused = refused_,
              .login_service_fails = catalog::service_fails(),
              .connection_limit = connection_limit(node_.shared_settings()->limits),
+             .offline_sessions = offline_sessions(),
+             .offline_sessions_max = node_.shared_settings()->limits.offline_sessions_max(),
              .data_dir = config_.node().data_dir()});
     if (const auto meters = node_.shared_settings()->topics.meters)
       text += metrics::render(*meters);

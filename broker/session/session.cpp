@@ -67,9 +67,10 @@ void fetch(session_actor who, net::reactor& home, attach_connection& a) {
 }
 
 void report_presence(session_base& s, rules::client_event_kind kind) {
-  if (s.connection() && has_status_rule(s.node(), s.client_id()))
-    send_status_event(s.node(), presence_event(kind, s.client_id(), *s.connection()),
-                      s.hook() ? s.hook()->claim_number() : 0);
+  if (!s.connection() || !has_status_rule(s.node(), s.client_id())) return;
+  rules::client_event e = presence_event(kind, s.client_id(), *s.connection());
+  if (!s.storage().sends_status_event(e))
+    send_status_event(s.node(), std::move(e), s.hook() ? s.hook()->claim_number() : 0);
 }
 
 // The storage reports the end of a session that it keeps beyond this process.
@@ -198,8 +199,14 @@ void session::on(subscribed& s) {
 }
 
 void session::enter(phase p) {
-  if (phase_ == phase::offline) node_.offline_sessions.fetch_sub(1);
-  if (p == phase::offline) node_.offline_sessions.fetch_add(1);
+  if (phase_ == phase::offline) {
+    node_.offline_sessions.fetch_sub(1);
+    ownership().offline().remove(*this);
+  }
+  if (p == phase::offline) {
+    node_.offline_sessions.fetch_add(1);
+    ownership().offline().add(*this);
+  }
   if (p == phase::forgotten) user_index::remove(*this);
   phase_ = p;
 }
@@ -377,18 +384,20 @@ void session::disconnect(departure how, reason code, std::string_view why) {
 }
 
 void session::keep_or_end(bool beyond_limit) {
-  const bool room = node_.offline_sessions.load() < node_.limits().offline_sessions_max();
-  const bool stays = state_.expiry_s() > 0 && (room || beyond_limit);
-  if (stays) {
+  const bool fits =
+      beyond_limit || node_.offline_sessions.load() < node_.limits().offline_sessions_max();
+  if (state_.expiry_s() > 0 && (fits || has_messages(*this))) {
     wait_for_client();
+    if (!fits) ownership().offline().make_room_for(caf::actor_cast<session_actor>(this));
     return storage().head_changed(*this);
   }
   if (state_.has_will()) ownership().will_is_due(*this, will_cause::lost_with_session);
-  enter(phase::closing);
-  release_itself();
+  expire();
 }
 
-void session::release_itself() {
+void session::expire() {
+  timer_.cancel();
+  enter(phase::closing);
   send(node_.registry_for(client_id()),
        forget_session{std::string(client_id()), connects_.epoch()});
 }
@@ -405,8 +414,7 @@ void session::look_at_time() {
     return client_.check_keep_alive();
   }
   if (home().now_ms() < state_.expires_at_ms()) return wait_for_client();
-  enter(phase::closing);
-  release_itself();
+  expire();
 }
 
 void session::end(end_reason why) {

@@ -65,6 +65,7 @@ class session final : public client_host {
   // limits.offline_sessions_max.
   void keep_or_end(bool beyond_limit);
   void wait_for_client();
+  void expire();  // asks the registry to release it
   void end(end_reason why);
   void moved_away();  // another node has the session now
   void wake_at(uint64_t ms) override { home().timers().set(timer_, ms); }
@@ -92,7 +93,6 @@ class session final : public client_host {
   void enter(phase p);
   void on_timer();
   void look_at_time();
-  void release_itself();
   void discard_state(bool is_kept = false);  // is_kept: the storage still has its messages
 
   // Whose message is being handled: all sessions share one set of handlers, since CAF would

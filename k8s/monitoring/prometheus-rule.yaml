@@ -78,7 +78,7 @@ spec:
       labels: {severity: warning}
       annotations:
         summary: "The database has no synchronous standby. Acknowledged messages are on one disk only."
-        runbook: "Add standbys, and set synchronous_standby_names."
+        runbook: "Add standbys, and name them in synchronous_standby_names."
     - alert: DunlinDatabaseReplayLag
       expr: max by (namespace, job) (dunlin_database_replay_lag_seconds) > 30
       for: 5m
@@ -202,6 +202,13 @@ spec:
       annotations:
         summary: "{{ or $labels.pod $labels.instance }} is at {{ $value | humanizePercentage }} of its connection limit."
         runbook: "At 100 % it refuses new clients. Raise the limit on open files or limits.connections_max, or add nodes."
+    - alert: DunlinOfflineSessionsHigh
+      expr: max by (namespace, job) (dunlin_offline_sessions / (dunlin_offline_sessions_max > 0)) >= 0.75
+      for: 1m
+      labels: {severity: warning}
+      annotations:
+        summary: "Offline sessions are at {{ $value | humanizePercentage }} of their limit."
+        runbook: "At 100 % sessions end. Raise limits.offline_sessions_max, or lower limits.session_expiry_max_s."
     - alert: DunlinMemoryHigh
       expr: dunlin_overload_memory_bytes > 0.9 * dunlin_overload_memory_high_bytes and dunlin_overload_memory_high_bytes > 0
       for: 5m

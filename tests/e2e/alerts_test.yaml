@@ -28,6 +28,8 @@ tests:
   - {series: 'dunlin_overload_state{pod="dunlin-0", state="refusing"}', values: 1x60}
   - {series: 'dunlin_connections{pod="dunlin-0"}', values: 90x60}
   - {series: 'dunlin_connections_max{pod="dunlin-0"}', values: 100x60}
+  - {series: 'dunlin_offline_sessions{pod="dunlin-0"}', values: 75x60}
+  - {series: 'dunlin_offline_sessions_max{pod="dunlin-0"}', values: 100x60}
   - {series: 'dunlin_overload_memory_bytes{pod="dunlin-0"}', values: 95x60}
   - {series: 'dunlin_overload_memory_high_bytes{pod="dunlin-0"}', values: 100x60}
   - {series: 'dunlin_reactor_busy_seconds_total{pod="dunlin-0", reactor="0"}', values: 0+29x60}
@@ -66,6 +68,7 @@ tests:
     - {labels: '{alertname="DunlinShareWithoutMembers"}', value: 1}
     - {labels: '{alertname="DunlinOverloaded"}', value: 1}
     - {labels: '{alertname="DunlinConnectionsHigh"}', value: 1}
+    - {labels: '{alertname="DunlinOfflineSessionsHigh"}', value: 1}
     - {labels: '{alertname="DunlinMemoryHigh"}', value: 1}
     - {labels: '{alertname="DunlinReactorsBusy"}', value: 1}
     - {labels: '{alertname="DunlinConnectsRefused"}', value: 1}

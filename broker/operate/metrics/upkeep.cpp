@@ -19,6 +19,11 @@ std::string render_upkeep(const upkeep& u) {
            "The effective limit on connections: the lower of limits.connections_max and the file "
            "descriptors that are not reserved.");
   w.sample({}, u.connection_limit);
+  w.family("dunlin_offline_sessions", metric_type::gauge, "Sessions that count toward the limit.");
+  w.sample({}, static_cast<int64_t>(u.offline_sessions));
+  w.family("dunlin_offline_sessions_max", metric_type::gauge,
+           "The limit: limits.offline_sessions_max.");
+  w.sample({}, static_cast<int64_t>(u.offline_sessions_max));
   std::error_code ec;
   const auto disk = std::filesystem::space(u.data_dir, ec);
   if (ec) return w.take();

@@ -30,6 +30,8 @@ inline constexpr const char* folder_name = "sessions";  // in node.data_dir
 
 // More families of the database.
 inline constexpr family messages_family{3}, kept_family{4};
+// In the family `meta`, whose unknown keys release 0.8 ignores. The channel ID follows.
+inline constexpr std::string_view connection_prefix = "connection/";
 
 struct delayed_message {
   uint64_t number = 0;  // of its record
@@ -50,6 +52,7 @@ struct kept_messages {
   std::vector<mqtt::message_ptr> retained;        // without a payload: it was removed
   std::vector<delayed_message> delayed;
   std::vector<kept_will> wills;
+  std::vector<change> connections;  // modes/disk/session/stored_connections.hpp
   int64_t alive_ms = 0;  // wall clock: the node was alive then, and at most a minute longer
 };
 

@@ -2,6 +2,7 @@
 //   meta      "format", "numbers", "alive"   (ledger.cpp)
 //             "checkpoint/", a number         what was in flight at a stop (checkpoint.hpp)
 //             "exchanges", "exchange/", more  open QoS 2 exchanges (exchange_table.hpp)
+//             "connection/", a channel ID     its tcpclean is due (stored_connections.hpp)
 //   sessions  queue, 'h'                      a session's head
 //             queue, 's', topic filter        one of its subscriptions
 //             queue, 'r'                      retained messages are on their way to its client

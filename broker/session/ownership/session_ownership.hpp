@@ -11,6 +11,7 @@
 #include <variant>
 
 #include "broker/routing/actors.hpp"
+#include "broker/session/ownership/offline_limit.hpp"
 
 namespace dunlin {
 
@@ -76,6 +77,11 @@ class session_ownership {
   virtual uint64_t version_of_will(session_base&, int64_t late_ms) { return 0; }
   // The client sends a retained message after `silent_ms` without a packet.
   virtual void retained_publish(session_base&, const mqtt::publish&, uint64_t silent_ms) {}
+
+  offline_limit& offline() { return offline_; }
+
+ private:
+  offline_limit offline_;
 };
 
 }  // namespace dunlin

@@ -54,6 +54,9 @@ class session_storage {
   virtual bool routes_will(session_base&, const core::will&, uint32_t delay_s) { return false; }
   // True: the storage publishes the will after the delay, unless the client connects before.
   virtual bool delays_will(session_base&, const core::will&, uint32_t delay_s) { return false; }
+  // True: the storage passes the event to the status rules, and ends the connection's events after
+  // a crash.
+  virtual bool sends_status_event(const rules::client_event&) { return false; }
   // The shards have stored these identifiers of the client's QoS 2 messages.
   virtual void identifiers_stored(session_base&, const std::vector<uint16_t>&) {}
   // The session stays, but its client gets Session Present 0.

@@ -55,7 +55,7 @@ def test_a_silent_database_is_a_trouble_before_the_lease_ends(make_postgresql, m
     server = make_postgresql()
     node = make_node(server.database().config(lease_ms=60_000))
     server.freeze()
-    wait_until(lambda: "the database does not respond" in troubles(node), 20, lambda: troubles(node))
+    wait_until(lambda: "database does not respond" in troubles(node), 20, lambda: troubles(node))
     assert get(node, "node")["database"]["lease"] and node.api.ready()
     server.thaw()
     wait_until(lambda: "not respond" not in troubles(node), what=lambda: troubles(node))

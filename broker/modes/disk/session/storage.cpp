@@ -5,6 +5,7 @@
 
 #include "broker/modes/disk/session/copy.hpp"
 #include "broker/modes/disk/session/orderly_stop.hpp"
+#include "broker/modes/disk/session/stored_connections.hpp"
 #include "broker/modes/disk/session/stored_exchanges.hpp"
 #include "broker/modes/disk/session/stored_wills.hpp"
 #include "broker/operate/receiver_backlog.hpp"
@@ -50,6 +51,13 @@ bool disk_storage::routes_will(session_base& s, const core::will& w, uint32_t de
 bool disk_storage::delays_will(session_base& s, const core::will& w, uint32_t delay_s) {
   if (node_.clustered || !wills()) return false;
   wills()->delay(s, w, delay_s);
+  return true;
+}
+
+// In a cluster, the client may be connected to another node when this one restarts.
+bool disk_storage::sends_status_event(const rules::client_event& e) {
+  if (node_.clustered) return false;
+  store_status_event(node_, e);
   return true;
 }
 

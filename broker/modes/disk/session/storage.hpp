@@ -38,6 +38,7 @@ class disk_storage final : public session_storage {
   void will_changed(std::string_view client_id, const core::will* will) override;
   bool routes_will(session_base& s, const core::will& w, uint32_t delay_s) override;
   bool delays_will(session_base& s, const core::will& w, uint32_t delay_s) override;
+  bool sends_status_event(const rules::client_event& e) override;
   void identifiers_stored(session_base& s, const std::vector<uint16_t>& ids) override;
   void exchanges_forgotten(session_base& s) override;
   void when_stored(session_base& s, subscribed response) override;

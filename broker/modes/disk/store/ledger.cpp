@@ -107,6 +107,7 @@ bool ledger::load(const change& c) {
     return c.key.size() == 8 && segments_.load(key_number(c.key), c.value);
   if (c.in == kept_family) return read_kept(c.key, c.value, clock_ms_, kept_);
   if (is_checkpoint(c)) checkpoint_.push_back(c);
+  if (c.key.starts_with(connection_prefix)) kept_.connections.push_back(c);
   exchanges_.load(c);
   byte_reader in{c.value};
   if (c.key == format_key) return in.number<uint32_t>() == format;
