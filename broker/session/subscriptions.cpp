@@ -70,17 +70,19 @@ reason subscribe(session_base& s, const mqtt::subscribe_entry& e, uint32_t id, r
   core::subscription granted{e.options, id};
   granted.options.qos = static_cast<uint8_t>(std::min<uint32_t>(e.options.qos, promised.qos_max()));
   if (!s.storage().admits(s, e.filter, granted)) return reason::quota_exceeded;
-  if (reply) {  // not by the node itself
-    s.connects().note_subscribing();
-    s.state().to_client.resume();  // see connect/withheld.hpp
-  }
+  if (reply) s.connects().note_subscribing();  // not by topics.auto_subscribe
+  due += add_subscription(s, text, granted, reply);
+  return static_cast<reason>(granted.options.qos);
+}
+
+uint32_t add_subscription(session_base& s, const core::filter_ptr& text,
+                          const core::subscription& granted, reply_to reply) {
   const bool is_new = s.state().subscribe(text, granted);
   if (is_new) s.home().count().subscriptions.add();
-  const bool retained =
-      e.options.retain_handling == 0 || (e.options.retain_handling == 1 && is_new);
-  if (!s.storage().subscription_changed(s, text.view(), &granted, retained))
-    due += join_shards(s, parts, granted, retained, reply);
-  return static_cast<reason>(granted.options.qos);
+  const uint8_t handling = granted.options.retain_handling;
+  const bool retained = handling == 0 || (handling == 1 && is_new);
+  if (s.storage().subscription_changed(s, text.view(), &granted, retained)) return 0;
+  return join_shards(s, core::filter_parts(text), granted, retained, reply);
 }
 
 bool unsubscribe(client_host& s, std::string_view filter, reply_to reply, uint32_t& due) {

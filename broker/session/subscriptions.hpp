@@ -16,6 +16,9 @@ class session_base;
 // that the client was told. Returns the code for SUBACK.
 mqtt::reason subscribe(session_base& s, const mqtt::subscribe_entry& e, uint32_t id, reply_to reply,
                        const proto::Limits& promised, uint32_t& due);
+// The same without checking any limit. Returns how many shards will answer.
+uint32_t add_subscription(session_base& s, const core::filter_ptr& text,
+                          const core::subscription& granted, reply_to reply);
 // False: there is no such subscription.
 bool unsubscribe(client_host& s, std::string_view filter, reply_to reply, uint32_t& due);
 // Subscribes to the filters of topics.auto_subscribe, unless the session has them.

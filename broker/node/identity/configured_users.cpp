@@ -8,6 +8,7 @@
 #include "base/log.hpp"
 #include "broker/access/catalog/former_users.hpp"
 #include "broker/access/catalog/restricted_names.hpp"
+#include "broker/config/to_settings.hpp"
 
 namespace dunlin {
 namespace {
@@ -43,11 +44,13 @@ absl::Status add_present_user(const catalog::store& items, const catalog::User& 
 
 // A user that has moved to the catalog is no former one.
 absl::Status add_absent_user(const catalog::store& items, const std::string& name,
-                             const Item& recorded, std::vector<Item>& changes) {
+                             const Item& recorded, bool has_external_grants,
+                             std::vector<Item>& changes) {
   const auto moved = items.find(std::string(catalog::user_kind) + name);
   Item& removal = changes.emplace_back();
   removal.set_key(recorded.key());
   if (moved.ok() && !*moved) removal.set_credential_hash(recorded.credential_hash());
+  removal.set_shared_its_name(!has_external_grants);
   return moved.status();
 }
 
@@ -75,6 +78,7 @@ void configured_users::record(const proto::Config& c, const catalog::store& item
     return l.tls().user_name_from() != proto::UserName::NONE;
   });
   auto now = std::make_shared<file>();
+  now->has_external_grants = uses_external_grants(c);
   for (const proto::User& u : c.access().users()) {
     now->users.emplace(u.name(), credential_of(u));
     if (has_certificate_users) now->is_restricted[u.name()] = u.role() != access::default_role;
@@ -107,7 +111,7 @@ void configured_users::write() {
     s.Update(catalog::for_each(items, configured_kind, [&](const Item& recorded) {
       const std::string name = recorded.key().substr(configured_kind.size());
       if (!now->users.contains(name))
-        s.Update(add_absent_user(items, name, recorded, change.items));
+        s.Update(add_absent_user(items, name, recorded, now->has_external_grants, change.items));
     }));
     return s.ok() ? change : api::catalog_change(api::disk_fault(s));
   };

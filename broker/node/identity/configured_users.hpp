@@ -35,6 +35,7 @@ class configured_users {
   struct file {
     std::map<std::string, catalog::User> users;
     std::map<std::string, bool> is_restricted;  // only if certificates name users
+    bool has_external_grants = false;
   };
 
   bool is_later_user(const catalog::User& u, const catalog::store& items) const;

@@ -17,7 +17,6 @@
 #include "broker/session/connect/withheld.hpp"
 #include "broker/session/group_loans.hpp"
 #include "broker/session/ownership/wills.hpp"
-#include "broker/session/session_queue.hpp"
 #include "broker/session/shared_return.hpp"
 #include "broker/session/subscriptions.hpp"
 #include "broker/session/topic_rules.hpp"
@@ -61,8 +60,8 @@ std::string end_forbidden(client_host& s, const access::rights& r, revocation_sc
   uint32_t due = 0;
   const auto shared = s.state().shared_subscriptions();
   s.connects().set_out_of_step();  // first, so that the storage writes it with each removal
-  const bool withholds = scope == revocation_scope::withholding &&
-                         (queue_length(s).messages > 0 || s.state().to_client.in_flight() > 0);
+  const bool withholds =
+      scope == revocation_scope::withholding && has_room_to_withhold(s, forbidden.size());
   for (const auto& filter : forbidden) {
     if (withholds && !mqtt::parse_shared(filter)) withhold(s, filter);
     unsubscribe(s, filter, {}, due);

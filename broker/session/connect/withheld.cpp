@@ -18,7 +18,7 @@ namespace {
 constexpr std::string_view withheld_prefix = "$withheld/";
 constexpr int64_t withheld_ms = int64_t{24} * 3'600'000;
 // A shorter queue is read, because it may have point-to-point messages.
-constexpr uint64_t paused_messages_min = 1000;
+constexpr uint64_t paused_messages_min = 10'000;
 
 }  // namespace
 
@@ -33,14 +33,20 @@ std::optional<withheld_filter> withheld_filter::parse(std::string_view subscript
   return withheld_filter{std::string(subscription), std::string(rest.substr(slash + 1)), until_ms};
 }
 
+bool has_room_to_withhold(session_base& s, size_t lost_subscriptions) {
+  const core::amount length = queue_length(s);
+  if (length.messages == 0 && s.state().to_client.in_flight() == 0) return false;
+  return !s.node().in_force().has_queue_cap() || !length.exceeds(queue_capacity(s) / 2) ||
+         lost_subscriptions + withheld_filters(s).size() == s.state().subscriptions().size();
+}
+
 void withhold(session_base& s, std::string_view filter) {
   const std::string placeholder = std::string(withheld_prefix) +
                                   std::to_string(wall_clock_ms() + withheld_ms) + '/' +
                                   std::string(filter);
-  uint32_t due = 0;
-  const mqtt::subscribe_entry entry{placeholder, {.retain_handling = 2}};
-  if (!mqtt::is_error(subscribe(s, entry, 0, {}, s.node().limits(), due)))
-    log::warn("messages_withheld", {{"client_id", s.client_id()}, {"filter", filter}});
+  if (placeholder.size() > UINT16_MAX) return;  // no storage takes it
+  add_subscription(s, core::filter_ptr(placeholder), {{.retain_handling = 2}, 0}, {});
+  log::warn("messages_withheld", {{"client_id", s.client_id()}, {"filter", filter}});
 }
 
 std::vector<withheld_filter> withheld_filters(session_base& s) {

@@ -28,6 +28,8 @@ struct withheld_filter {
   static std::optional<withheld_filter> parse(std::string_view subscription);
 };
 
+// False: the queue is empty, or withheld messages could keep others out of it.
+bool has_room_to_withhold(session_base& s, size_t lost_subscriptions);
 // Adds the placeholder. The caller then ends the subscription.
 void withhold(session_base& s, std::string_view filter);
 std::vector<withheld_filter> withheld_filters(session_base& s);

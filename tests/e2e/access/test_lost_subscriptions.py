@@ -229,7 +229,8 @@ def test_a_removed_member_returns_the_messages_of_its_group_and_keeps_its_own(de
 
 def with_two_queued_topics(deploy, count):
     """The client has 2 of the messages in flight, and acknowledges none."""
-    node = deploy.single({"access": permissions("#")})
+    limits = {"subscriptions_per_client_max": 2}  # withholding needs no further one
+    node = deploy.single({"access": permissions("#"), "limits": limits})
     c, p = phone(node, window=2), Wire.open(node.port, "p", 5)
     c.subscribe("kept", 1)
     c.subscribe("room", 1)
@@ -292,7 +293,7 @@ def test_a_long_queue_that_is_all_withheld_survives_a_crash_while_its_client_is_
     node = deploy.single({"access": permissions("#")})
     c, p = phone(node, window=2), Wire.open(node.port, "p", 5)
     c.subscribe("room", 1)
-    sent = list(numbered("room", 3000))
+    sent = list(numbered("room", 11_000))
     burst(p, sent)
     lose_login(node, c, permissions("rom"))
     c = phone(node)
@@ -310,11 +311,25 @@ def test_a_new_subscription_is_not_blocked_by_a_withheld_queue(deploy):
     node = deploy.single({"access": permissions("#")})
     c, p = phone(node, window=2), Wire.open(node.port, "p", 5)
     c.subscribe("room", 1)
-    burst(p, numbered("room", 3000))
+    burst(p, [*numbered("room", 11_000), ("any/p2p/phone", "behind them")])
     lose_login(node, c, permissions("hall"))
     c = phone(node)
     c.subscribe("hall", 1)
+    assert c.take().payload == b"behind them"
     assert received(c, p, "hall") == []
+
+
+def test_withheld_messages_do_not_fill_a_capped_queue(deploy):
+    node = deploy.single({"access": permissions("#"), "limits": {"queue_messages_max": 100}})
+    c, p = phone(node, window=1), Wire.open(node.port, "p", 5)
+    c.subscribe("kept", 1)
+    c.subscribe("room", 1)
+    burst(p, numbered("room", 95))
+    lose_login(node, c, permissions("kept"))
+    await_equal(lambda: held(node), (1, 0))
+    kept = list(numbered("kept", 60))
+    burst(p, kept)
+    assert received(phone(node), p, "kept") == kept
 
 
 def test_a_grant_does_not_bring_back_withheld_messages(deploy):

@@ -283,6 +283,19 @@ def test_a_token_keeps_its_sessions_when_the_entry_for_its_grants_is_removed(dep
     assert phone(node, "tablet", "ann", token(seconds=3600)).connack.session_present
 
 
+def test_a_user_of_the_file_can_move_to_a_token(deploy, tmp_path):
+    during = with_jwt(tmp_path, external_grants=False)
+    users = [*during["users"], {"name": "ann", "password": "pw"}]
+    node = deploy.single(CONFIG | {"access": during | {"users": users}})
+    node.api.key = ADMIN
+    phone(node, "tablet", "ann").go_offline()
+    for access in (during, with_jwt(tmp_path)):
+        rewrite(node, access=access)
+        assert reload(node)[0] == 200
+        add_user([node], "last")  # the catalog makes its changes in order
+    assert phone(node, "tablet", "ann", token(seconds=3600)).connack.session_present
+
+
 def test_a_later_user_inherits_nothing_without_roles(deploy):
     def with_users(**passwords):
         users = [{"name": name, "password": text} for name, text in passwords.items()]
