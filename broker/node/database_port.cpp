@@ -230,9 +230,9 @@ std::optional<absl::Status> database_port::judge(const postgresql::database_use&
   if (!is_replaced && seeds->objections.empty()) return absl::OkStatus();
   // The node passes on the wait, unless an operator has ended it here by deleting the file.
   has_awaited_restore_ |= is_replaced;
-  if (seeds->awaits_restore && !has_awaited_restore_)
-    guard::replace_file(id_file_, std::string(postgresql::unknown_database_id) + '\n')
-        .IgnoreError();
+  if (seeds->awaits_restore && !has_awaited_restore_ &&
+      guard::replace_file(id_file_, std::string(postgresql::unknown_database_id) + '\n').ok())
+    return std::nullopt;  // the next reading finds the file, and callers are told at once
   std::string why = is_replaced || found.is_used ? found.replaced : "the database is empty";
   if (!seeds->objections.empty())
     absl::StrAppend(&why, why.empty() ? "" : ", and ",

@@ -243,11 +243,16 @@ void other_nodes::ask(const std::string& address, bool is_seed) {
     proto::Hello question = begin_hello();
     question.set_introduction(true);
     cluster::greet_called(
-        self_, std::move(c), std::move(question),
-        [this, address, is_seed](const net::connection_ptr& greeted, const proto::Hello& theirs,
-                                 const proto::Hello&) {
+        self_, c, std::move(question),
+        [this, address, is_seed, c](const net::connection_ptr& greeted, const proto::Hello& theirs,
+                                    const proto::Hello&) {
           --asking_;
           if (cluster::is_early(theirs)) return note_early_stage(address, theirs, is_seed);
+          // A proxy without a node behind it. A node with TLS would wait for this one to speak.
+          if (!theirs.has_node() && !options_.config.has_tls() && c->has_hung_up_at_once()) {
+            refusals_[address] = {now_ms() + find_every_ms, no_greeting};
+            return;
+          }
           if (!greeted)
             return note_refusal(address, theirs,
                                 theirs.has_refusal() ? theirs.refusal() : no_greeting);

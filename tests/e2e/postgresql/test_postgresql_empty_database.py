@@ -34,8 +34,8 @@ def lose_database(database, node):
 
 def add_waiting_pod(pods, database):
     new = pods.launch(1)
-    await_unready(new, f"the seed at {pods.seeds[0]} waits for a restore", START_OVER)
-    wait_until((new.data_dir / "database-id").exists, what="it has recorded the wait")
+    told = f"the seed at {pods.seeds[0]} waits for a restore"
+    await_unready(new, "but a seed has used another one", told, START_OVER)
     assert is_untouched(database)
     return new
 
@@ -89,7 +89,6 @@ def test_the_wait_outlasts_the_nodes_that_began_it(database, pods, old):
 def test_deleting_the_file_on_each_running_node_ends_the_wait(database, pods, old):
     lose_database(database, old)
     new = add_waiting_pod(pods, database)
-    await_unready(new, "but a seed has used another one")
     (new.data_dir / "database-id").unlink()
     await_unready(new, "the database is empty, and the other nodes refuse this one")
     (old.data_dir / "database-id").unlink()

@@ -1,6 +1,8 @@
 """A starting node joins the nodes that serve, or becomes ready when no seed says otherwise."""
 
 import os
+import socketserver
+import threading
 
 import pytest
 
@@ -181,6 +183,16 @@ def tls(tmp_path):
     return {"certificate": str(pair.certificate), "key": str(pair.key), "ca": str(ca.certificate)}
 
 
+def test_a_proxy_without_a_node_does_not_hold_up_a_first_start(pods):
+    with socketserver.TCPServer(("127.0.0.1", 0), socketserver.BaseRequestHandler) as proxy:
+        threading.Thread(target=proxy.serve_forever, daemon=True).start()
+        try:
+            seeds = [f"127.0.0.1:{proxy.server_address[1]}"]
+            await_live_peers(pods.start(0, 1, cluster={"seeds": seeds}), [1, 1])
+        finally:
+            proxy.shutdown()
+
+
 @pytest.mark.parametrize("setting", ["tls", "name"])
 def test_two_nodes_that_the_seeds_refuse_stay_unready(pods, empty_database, tls, setting):
     (right,) = pods.start(0)
@@ -202,3 +214,11 @@ def test_two_nodes_that_the_seeds_refuse_stay_unready(pods, empty_database, tls,
 
     pods.start(3)  # it joins the node that serves, so the two hold up nobody
     assert right.api.ready()
+
+
+def test_two_nodes_without_the_tls_of_their_seed_stay_unready(pods, tls):
+    pods.start(0, cluster={"tls": tls})
+    for node in [pods.launch(slot) for slot in (1, 2)]:
+        node.await_log("node_alive")
+        await_held(node, "is cluster.tls the same on both nodes?")
+        assert "cluster_joined" not in node.log()
