@@ -26,4 +26,10 @@ absl::Status check_format(const std::string& data_dir) {
                    "give this one another node.data_dir"));
 }
 
+bool has_paged_format(const std::string& data_dir) {
+  std::string line;
+  return std::getline(std::ifstream(data_dir + "/format"), line) &&
+         line + '\n' == paged_format_line;
+}
+
 }  // namespace dunlin::storage

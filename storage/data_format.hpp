@@ -15,12 +15,15 @@
 
 namespace dunlin::storage {
 
-inline constexpr int data_format = 1;
+inline constexpr int data_format = 2;
 inline constexpr const char* format_line = "1 0.3.0\n";
+// From the first page of a long queue, until the node stops without any.
+inline constexpr const char* paged_format_line = "2 0.9.0\n";
 // In a backup that is still being written. Versions up to 0.6 refuse it as damaged.
 inline constexpr const char* incomplete_line = "incomplete backup\n";
 
 // Reads only. An error names the version that the data needs.
 absl::Status check_format(const std::string& data_dir);
+bool has_paged_format(const std::string& data_dir);
 
 }  // namespace dunlin::storage

@@ -303,13 +303,16 @@ bool database::has_room() {
   room_known_for_bytes_ = has_room_ && !fault ? (disk.available - reserve) / 16 : UINT64_MAX;
   // Deletions free space only when they reach a table, and no new data will push them there.
   if (std::exchange(written_bytes_, 0) > 0 && !has_room_ && fault_.ok() &&
-      disk.available >= reserve / 4) {
-    rocksdb::FlushOptions how;
-    how.wait = false;
-    how.allow_write_stall = true;
-    db_->Flush(how, families_).PermitUncheckedError();
-  }
+      disk.available >= reserve / 4)
+    begin_flush();
   return has_room_;
+}
+
+void database::begin_flush() {
+  rocksdb::FlushOptions how;
+  how.wait = false;
+  how.allow_write_stall = true;
+  db_->Flush(how, families_).PermitUncheckedError();
 }
 
 database::clock::time_point database::sync_when_due() {

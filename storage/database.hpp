@@ -101,6 +101,9 @@ class database {
   // reserve is for deletions, and for the next start. Cheap enough for every write.
   bool has_room();
 
+  // Has RocksDB write its buffers to tables in the background, so that deletions free space.
+  void begin_flush();
+
   // With store.sync: interval, syncs what write() has left unsynced for an interval. Returns when
   // the caller has to call again; clock::time_point::max() when everything is synced.
   clock::time_point sync_when_due();

@@ -39,6 +39,8 @@ bool may_be_in_qos2(const store::stored_session& s) {
          std::ranges::any_of(s.waiting, [](const auto& m) { return m.qos == 2; });
 }
 
+constexpr size_t body_bytes_min = 512;  // a smaller copy costs less than a chunk of its own
+
 int64_t session_end_ms(const store::head& h, int64_t now_ms) {
   return (h.offline_since_ms != 0 ? h.offline_since_ms : now_ms) + int64_t{h.expiry_s} * 1000;
 }
@@ -131,8 +133,9 @@ void import_writer::add_store(store::inspection& from) {
   std::ranges::sort(of_groups, {}, &store::stored_session::queue);
   shared_.clear();
   for (const store::stored_session* s : live)
-    for (size_t i = 0; i < s->messages.size() + s->waiting.size(); ++i)
-      ++shared_[name_of(*s, i)].sessions;
+    from.for_each_entry(*s, [this](const core::long_queue::stored& m) {
+      if (m.bytes >= body_bytes_min) ++shared_[m.number].sessions;
+    });
   absl::erase_if(shared_, [](const auto& m) { return m.second.sessions < 2; });
   for (size_t at = 0; at < live.size() && status_.ok(); at += import_batch_rows)
     add_sessions(from, std::span(live).subspan(at, std::min(import_batch_rows, live.size() - at)));
@@ -202,15 +205,8 @@ void import_writer::add_subscriptions(const store::stored_session& s, int64_t qu
   }
 }
 
-import_writer::message_name import_writer::name_of(const store::stored_session& s, size_t index) {
-  if (index < s.messages.size()) return {s.messages[index].msg.get(), 0};
-  return {nullptr, s.waiting[index - s.messages.size()].number};
-}
-
-const import_writer::shared_message* import_writer::share(const message_name& name,
-                                                          const mqtt::message& m) {
-  constexpr size_t body_bytes_min = 512;  // a smaller copy costs less than a chunk of its own
-  const auto found = shared_.find(name);
+const import_writer::shared_message* import_writer::share(const mqtt::message& m) {
+  const auto found = shared_.find(m.number());
   if (found == shared_.end() || m.bytes().size() < body_bytes_min) return nullptr;
   shared_message& shared = found->second;
   if (shared.body == 0) {
@@ -227,7 +223,6 @@ const import_writer::shared_message* import_writer::share(const message_name& na
 // The inspection's clock is Unix time, so the offset for packing is 0.
 void import_writer::add_queue(store::inspection& from, const store::stored_session& s,
                               int64_t queue, chunk_batch& to) {
-  const std::vector<mqtt::message_ptr> messages = from.messages(s);
   auto last = static_cast<int64_t>(s.head.sequence_reserved);
   // The first ones may have been sent, and are sent again as such.
   const bool may_be_sent = may_have_exchanges(s) && !may_be_in_qos2(s);
@@ -246,26 +241,21 @@ void import_writer::add_queue(store::inspection& from, const store::stored_sessi
     chunk = {};
     if (to.packs.bytes() >= import_batch_bytes || to.ids.size() >= import_batch_chunks) write(to);
   };
-  for (size_t i = 0; i < messages.size(); ++i) {
-    if (!messages[i] || messages[i]->expired(static_cast<uint64_t>(now_ms_))) {
-      ++(messages[i] ? counts_.expired : counts_.unreadable);
-      continue;
+  from.for_each_message(s, [&](const core::delivery& d) {
+    if (!d.msg || d.msg->expired(static_cast<uint64_t>(now_ms_))) {
+      ++(d.msg ? counts_.expired : counts_.unreadable);
+      return;
     }
-    if (i < s.messages.size()) {
-      inbox::pack_delivery_head(s.messages[i], chunk.pack);
-    } else {
-      inbox::pack_delivery_head(s.waiting[i - s.messages.size()].to_delivery(messages[i]),
-                                chunk.pack);
-    }
-    const shared_message* body = share(name_of(s, i), *messages[i]);  // it ends its chunk
-    if (!body) inbox::pack_message(*messages[i], 0, chunk.pack);
-    chunk.expires_ms = std::max(chunk.expires_ms, inbox::expiry_of(*messages[i], 0));
+    inbox::pack_delivery_head(d, chunk.pack);
+    const shared_message* body = share(*d.msg);  // it ends its chunk
+    if (!body) inbox::pack_message(*d.msg, 0, chunk.pack);
+    chunk.expires_ms = std::max(chunk.expires_ms, inbox::expiry_of(*d.msg, 0));
     ++chunk.count;
     ++counts_.messages;
     if (++last == sent || body || chunk.count == import_chunk_messages ||
         chunk.pack.size() >= import_chunk_bytes)
       end_chunk(body);
-  }
+  });
   if (chunk.count > 0) end_chunk(nullptr);
 }
 
@@ -279,18 +269,17 @@ void import_writer::add_to_group(store::inspection& from, const store::stored_se
   const auto parts = mqtt::parse_shared(text);
   if (group.empty() || !parts) return;
   const uint32_t share = core::share_of(parts->group, parts->filter);
-  const std::vector<mqtt::message_ptr> messages = from.messages(s);
   int64_t last = group[0][1].int64();
   chunk_batch to;
-  for (size_t i = 0; i < s.waiting.size(); ++i) {
-    if (s.waiting[i].share() != share) continue;
-    const mqtt::message_ptr& m = messages[s.messages.size() + i];
+  from.for_each_message(s, [&](const core::delivery& d) {
+    if (d.share != share) return;
+    const mqtt::message_ptr& m = d.msg;
     if (!m || m->expired(static_cast<uint64_t>(now_ms_))) {
       ++(m ? counts_.expired : counts_.unreadable);
-      continue;
+      return;
     }
     std::string pack;
-    inbox::pack_delivery({.msg = m, .qos = m->qos(), .retain = s.waiting[i].retain != 0}, 0, pack);
+    inbox::pack_delivery({.msg = m, .qos = m->qos(), .retain = d.retain}, 0, pack);
     to.ids.push_back(id);
     to.queues.push_back(group[0][0].int64());
     to.lasts.push_back(++last);
@@ -302,7 +291,7 @@ void import_writer::add_to_group(store::inspection& from, const store::stored_se
     to.sizes.push_back(static_cast<int32_t>(pack.size()));
     ++counts_.messages;
     if (to.packs.bytes() >= import_batch_bytes || to.ids.size() >= import_batch_chunks) write(to);
-  }
+  });
   write(to);
 }
 

@@ -53,15 +53,13 @@ class import_writer {
   using subscription_batch = std::vector<inbox::subscription_change>;
   struct chunk_batch;
   // A message of the present store: by its address if it is in memory, else by its number.
-  using message_name = std::pair<const mqtt::message*, uint64_t>;
   struct shared_message {
     size_t sessions = 0;
     int64_t body = 0;  // 0: not stored yet
     size_t body_size = 0;
   };
-  static message_name name_of(const store::stored_session& s, size_t index);
   // Null unless the message is worth storing once for all its sessions.
-  const shared_message* share(const message_name& name, const mqtt::message& m);
+  const shared_message* share(const mqtt::message& m);
   postgresql::rows execute(const std::string& sql, const postgresql::parameters& p = {});
   postgresql::rows call(const char* function, const postgresql::parameters& p);
   void refuse_running_nodes();
@@ -82,7 +80,7 @@ class import_writer {
   postgresql::connection connection_;
   const int64_t now_ms_;
   core::route_table routes_;
-  absl::flat_hash_map<message_name, shared_message> shared_;
+  absl::flat_hash_map<uint64_t, shared_message> shared_;  // by their numbers in the store
   import_counts counts_;
   absl::Status status_;
 };

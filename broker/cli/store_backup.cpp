@@ -106,12 +106,14 @@ absl::Status copy_tree(const fs::path& from, const fs::path& to) {
 // Until the last step, the file `format` makes nodes and tools refuse the directory.
 absl::Status fill_backup(const fs::path& from, const fs::path& partial) {
   if (auto s = write_format(partial, storage::incomplete_line); !s.ok()) return s;
+  bool has_pages = storage::has_paged_format(from);
   if (auto s = copy_tree(from, partial); !s.ok()) return s;
+  has_pages |= storage::has_paged_format(from);
   if (std::error_code none; fs::exists(partial / store::folder_name, none))
     if (auto s = store::add_restore_mark(partial / store::folder_name); !s.ok()) return s;
   if (auto s = sync_tree(partial); !s.ok()) return s;
   if (backup_interrupted()) return absl::CancelledError("interrupted");
-  return write_format(partial, storage::format_line);
+  return write_format(partial, has_pages ? storage::paged_format_line : storage::format_line);
 }
 
 // `format` goes last, because the removal can be interrupted too.

@@ -42,9 +42,12 @@ struct queue_size {
   uint64_t messages = 0, bytes = 0;
 };
 queue_size size_of(const store::stored_session& s) {
-  queue_size size{s.messages.size() + s.waiting.size()};
+  queue_size size{s.messages.size()};
   for (const core::delivery& d : s.messages) size.bytes += d.msg->footprint();
-  for (const auto& m : s.waiting) size.bytes += m.bytes;
+  for (const auto& m : s.waiting) {
+    size.messages += core::messages_of(m.number);
+    size.bytes += m.bytes;
+  }
   return size;
 }
 
@@ -74,11 +77,13 @@ int check(const loaded_config& c, bool json) {
   for (std::string& error : verify_databases(c.values)) faults.push_back(std::move(error));
   uint64_t messages = 0;
   for (const store::stored_session& s : i->sessions()) {
-    const auto all = i->messages(s);
-    messages += all.size();
-    if (const auto lost = std::ranges::count(all, mqtt::message_ptr()))
+    const uint64_t all = size_of(s).messages;
+    uint64_t lost = 0;
+    i->for_each_message(s, [&lost](const core::delivery& d) { lost += d.msg ? 0 : 1; });
+    messages += all;
+    if (lost > 0)
       faults.push_back("queue of " + printable(queue_owner(s)) + ": " + std::to_string(lost) +
-                       " of " + std::to_string(all.size()) + " messages cannot be read");
+                       " of " + std::to_string(all) + " messages cannot be read");
   }
   if (json) {
     std::cout << json_object()
@@ -198,10 +203,14 @@ size_t export_session(store::inspection& i, const store::stored_session& s) {
     line += one + "}";
   }
   std::cout << line << "]}\n";
-  const auto all = i.messages(s);
-  for (const mqtt::message_ptr& m : all)
-    if (m) std::cout << message_line("message", s.head.client_id, *m);
-  return static_cast<size_t>(std::ranges::count(all, mqtt::message_ptr()));
+  size_t lost = 0;
+  i.for_each_message(s, [&](const core::delivery& d) {
+    if (d.msg)
+      std::cout << message_line("message", s.head.client_id, *d.msg);
+    else
+      ++lost;
+  });
+  return lost;
 }
 
 int export_all(const loaded_config& c, const std::string& client_id) {

@@ -129,7 +129,8 @@ std::vector<std::string> objections(const loaded_config& c) {
 void note_run(const std::string& data_dir, const loaded_config& c) {
   const fs::path note = whole(fs::path(data_dir) / "closed");
   const closures closed = closed_by(c);
-  write(whole(fs::path(data_dir) / "format"), storage::format_line);
+  if (!storage::has_paged_format(data_dir))
+    write(whole(fs::path(data_dir) / "format"), storage::format_line);
   if (closed.empty() && read(note).empty() && !depends_on_working_directory(c)) return;
   write(note, to_text(c, closed));
   link_to(note, links_beside(config_of(c)));

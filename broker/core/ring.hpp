@@ -50,6 +50,20 @@ class ring {
     if (--size_ == 0 && capacity_ > kept_capacity_max) release();
   }
 
+  void push_front(T v) {
+    if (size_ == capacity_) grow();
+    head_ = (head_ - 1) & (capacity_ - 1);
+    new (slots_ + head_) T(std::move(v));
+    ++size_;
+  }
+  // Removes the elements behind the first ones, and frees memory that is mostly unused then.
+  void truncate(size_t size) {
+    for (; size_ > size; --size_) back().~T();
+    uint32_t capacity = capacity_;
+    while (capacity > kept_capacity_max && capacity / 4 > size_) capacity /= 2;
+    if (capacity < capacity_) move_to(capacity);
+  }
+
   void clear() {
     while (size_ > 0) pop_front();
     release();
@@ -64,8 +78,8 @@ class ring {
     capacity_ = head_ = 0;
   }
   // Not inline, so that emplace_back() is.
-  [[gnu::noinline]] void grow() {
-    const uint32_t capacity = capacity_ ? capacity_ * 2 : first_capacity;
+  [[gnu::noinline]] void grow() { move_to(capacity_ ? capacity_ * 2 : first_capacity); }
+  void move_to(uint32_t capacity) {
     T* slots = static_cast<T*>(::operator new(capacity * sizeof(T)));
     for (uint32_t i = 0; i < size_; ++i) {
       T& from = (*this)[i];

@@ -43,7 +43,8 @@ void kept_memory::update(uint64_t message_bytes) {
 }
 
 void kept_memory::check(const kept_reading& r, uint64_t max_bytes, uint64_t now_ms) {
-  copies_ = r.copies;
+  const std::atomic<uint64_t>* excluded = excluded_;
+  copies_ = left_of(r.copies, excluded ? excluded->load() : 0);
   max_bytes_ = max_bytes;
   update(r.bytes);
   if (max_bytes == none) return;

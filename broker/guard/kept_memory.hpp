@@ -41,6 +41,9 @@ class kept_memory {
   // What is not larger is taken even when the memory is short.
   static constexpr size_t small_bytes = 1024;
 
+  // So many of the copies take no memory, because they are in pages on the disk.
+  void exclude(const std::atomic<uint64_t>& copies) { excluded_ = &copies; }
+
   // Logs at most once a minute that memory is short.
   void check(const kept_reading& r, uint64_t max_bytes, uint64_t now_ms);
 
@@ -71,6 +74,7 @@ class kept_memory {
   std::atomic<bool> short_{false};
   std::atomic<uint64_t> offline_max_{~0ull}, connected_max_{~0ull};
   std::atomic<uint64_t> bytes_{0}, copies_{0}, max_bytes_{~0ull};
+  std::atomic<const std::atomic<uint64_t>*> excluded_{nullptr};
   uint64_t dropped_ = 0, told_ms_ = 0;
 };
 

@@ -83,6 +83,10 @@ void node::start_core() {
   ingress_ = caf::actor_cast<rules::ingress_actor>(
       spawn_pinned<dunlin::ingress>(system_, *reactors_[0], node_));
   start_guard(node_);
+  // Stored queues need the limit before the guard's first check.
+  const guard::policy& policy = node_.guard.policy_in_force();
+  if (node_.disk)
+    node_.guard.kept.check({}, guard::kept_memory_max(policy, guard::memory_limit_bytes()), 0);
   if (cluster_) cluster_->make_others();
   running_ = true;
   sys_topics_.start();

@@ -222,8 +222,10 @@ absl::Status service::open_store() {
   auto disk = store::open_on_disk({.path = config_.node().data_dir() + "/sessions",
                                    .sync = config_.store(),
                                    .is_single_node = !config_.has_cluster()});
-  if (disk.ok()) node_.context().disk = std::move(*disk);
-  return disk.status();
+  if (!disk.ok()) return disk.status();
+  node_.guard().kept.exclude((*disk)->count().unindexed);
+  node_.context().disk = std::move(*disk);
+  return absl::OkStatus();
 }
 
 absl::Status service::start_http() {

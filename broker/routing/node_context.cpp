@@ -7,12 +7,10 @@
 namespace dunlin {
 
 core::store_space routing_context::disk_space() const {
-  // Each waiting delivery takes this much memory, in the indexes of the store and of its queue.
-  constexpr uint64_t index_bytes = 72;
   if (!queues || in_force().has_queue_cap()) return {};
   return {.used = {disk->count().waiting.load(std::memory_order_relaxed),
                    disk->count().waiting_bytes.load(std::memory_order_relaxed)},
-          .limit = {guard.kept.max_bytes() / 3 / index_bytes, disk->space_max()}};
+          .limit = {core::unlimited.messages, disk->space_max()}};
 }
 
 void node_context::put(settings s) {

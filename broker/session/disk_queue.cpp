@@ -57,6 +57,15 @@ room taken_by_expired(const core::outgoing& o, uint64_t now_ms) {
   return r;
 }
 
+std::vector<mqtt::message_ptr> stored_messages_of(const core::outgoing& o) {
+  std::vector<mqtt::message_ptr> all;
+  o.for_each_from(0, [&](const core::delivery& d, auto, bool) {
+    if (d.stored && d.msg) all.push_back(d.msg);
+    return true;
+  });
+  return all;
+}
+
 // Loans do not count: a busy group replaces each one, and the backlog would never be read.
 bool has_queued(session_base& s, size_t messages) {
   const core::outgoing& o = s.state().to_client;
@@ -111,7 +120,8 @@ void disk_queue::end() {
 
 void disk_queue::write() {
   for (const core::long_queue::name& n : rest_->write())
-    if (n.share) session_.node().share_drops.add(n.share, 1);
+    if (n.share)
+      session_.node().share_drops.add(n.share, std::max<uint64_t>(core::messages_of(n.number), 1));
 }
 
 void disk_queue::end_if_empty() {
@@ -129,20 +139,22 @@ void disk_queue::take_answer(const backlog::answer& a) {
   end_if_empty();
   if (can_let_go) let_go();  // more may have come meanwhile
   if (!can_read) return;
-  refill();
+  if (rest_ && (session_.connection() || !when_empty(rest_).empty())) refill();
   deliveries_.pump();
   deliveries_.update_flow();
   session_.end_call();
 }
 
-void disk_queue::restore(std::span<core::long_queue::stored> all, size_t sent) {
+void disk_queue::restore(std::span<core::long_queue::stored> all, size_t sent,
+                         uint64_t highest_in_front) {
   if (all.empty()) return;
   begin();
   rest_->set_maybe_sent(std::min(sent, all.size()));
   uint64_t expiry_ms = mqtt::message::never;
   for (const auto& s : all) expiry_ms = std::min(expiry_ms, rest_->expires_ms(s));
   expiry_sweep::watch(session_, expiry_ms);
-  for (core::long_queue::stored& s : all) rest_->restore(std::move(s));
+  rest_->set_highest_in_front(highest_in_front);
+  rest_->restore(all);
   note_size();
 }
 
@@ -153,9 +165,12 @@ void disk_queue::note_size() {
 
 // -- new messages -------------------------------------------------------------
 
-// None when the node is short of memory.
+// None when the node is short of memory. They cannot move into a page, so an offline session also
+// gets none when many messages wait.
 size_t disk_queue::in_memory_max() const {
-  return session_.node().guard.kept.is_short() ? 0 : front_messages;
+  const bool may_page =
+      !session_.connection() && index_size_of(session_.node()) > index_size::small;
+  return may_page || session_.node().guard.kept.is_short() ? 0 : front_messages;
 }
 
 // core::outgoing would drop what exceeds its limits, though a long queue has room for it.
@@ -235,12 +250,14 @@ void disk_queue::let_go() {
   note_size();
   const bool connected = session_.connection() != nullptr;
   const guard::kept_memory& kept = session_.node().guard.kept;
-  const bool at_once =
-      kept.is_short() || rest_->waiting().bytes_in_memory() > kept.queue_max(connected);
+  const bool at_once = index_size_of(session_.node()) == index_size::at_limit || kept.is_short() ||
+                       rest_->waiting().bytes_in_memory() > kept.queue_max(connected);
   const bool is_of_busy_worker = connected && rest_->waiting().has_shared() &&
                                  rest_->waiting().bytes_in_memory() < in_memory_worker_bytes;
   if (is_of_busy_worker && !at_once) return;
-  rest_->let_go(at_once ? 1 : connected ? in_memory_connected : in_memory_offline);
+  const auto in_front = [this] { return stored_messages_of(session_.state().to_client); };
+  const size_t least = at_once ? 1 : connected ? in_memory_connected : in_memory_offline;
+  rest_->let_go(least, connected, left_bytes_ == 0 ? backlog::message_list(in_front) : nullptr);
 }
 
 // -- messages for the client --------------------------------------------------

@@ -32,7 +32,8 @@ class disk_queue {
   void peek(size_t most, const backlog::peeked& done) const;
 
   // When the node starts. The client may have got the first `sent` messages.
-  void restore(std::span<core::long_queue::stored> all, size_t sent);
+  // `highest_in_front`: as in core::long_queue.
+  void restore(std::span<core::long_queue::stored> all, size_t sent, uint64_t highest_in_front);
 
   // Takes a new message if its place is here. Otherwise core::outgoing gets it.
   bool take(core::delivery& d, const core::outgoing::limits& l, uint64_t now_ms, core::tally& t);

@@ -27,10 +27,10 @@ class fake_store final : public store::node_store {
   explicit fake_store(disk& d, int64_t clock_ms = 0, const store::start_options& o = {})
       : disk_(d),
         clock_ms_(clock_ms),
-        ledger_(clock_ms, [this](const auto& n) { return find(n); }) {
+        ledger_(clock_ms, {[this](const auto& n) { return find(n); },
+                           [this](const std::string& key) { return record(disk_, key); }}) {
     for (const auto& [key, value] : disk_)
-      if (key.first != store::messages_family && !ledger_.load({key.first, key.second, value}))
-        std::abort();
+      if (is_loaded(key) && !ledger_.load({key.first, key.second, value})) std::abort();
     keeps_exchanges_ = o.keeps_exchanges;
     loaded_ = ledger_.start(o);
   }
@@ -40,6 +40,7 @@ class fake_store final : public store::node_store {
   uint64_t new_queue() override { return ledger_.new_queue(); }
   int64_t clock_ms() const override { return clock_ms_; }
   int64_t arrival_ms(uint64_t) const override { return 0; }
+  uint64_t next_number() const override { return ledger_.segments().next_number(); }
   void write(store::request r, answer done) override {
     waiting_.emplace_back(std::move(r), std::move(done));
     if (!held_) release();
@@ -66,7 +67,11 @@ class fake_store final : public store::node_store {
       if (full_) r.refuse();
       ledger_.take(std::move(r));
     }
-    if (!full_) put(ledger_.next().changes, disk_);
+    for (bool has_work = !full_; has_work; has_work = ledger_.has_work()) {
+      store::ledger::batch b = ledger_.next();
+      put(std::move(b.changes), disk_);
+      for (const auto& f : b.to_call) f();
+    }
     for (auto& [r, done] : written)
       if (done) done(!full_);
   }
@@ -85,6 +90,13 @@ class fake_store final : public store::node_store {
 
   uint64_t waiting_entries() const { return ledger_.segments().waiting(); }
 
+  static bool is_loaded(const disk::key_type& key) {
+    return key.first != store::messages_family || key.second.starts_with(store::page_heads_prefix);
+  }
+  static std::string record(const disk& d, const std::string& key) {
+    const auto found = d.find({store::messages_family, key});
+    return found == d.end() ? std::string() : found->second;
+  }
   static void put(std::vector<store::change>&& changes, disk& d) {
     for (store::change& c : changes) {
       if (c.removes)

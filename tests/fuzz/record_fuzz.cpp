@@ -37,10 +37,12 @@ void read_store(std::string_view bytes) {
   if (c.in == store::messages_family) {
     const auto find = [&](uint64_t) { return store::piece{1, c.value}; };
     for (const auto& m : store::read_messages({1, 2, 5}, 0, find)) check_message(m, bytes);
+    store::page_head::decode(c.value);
+    store::page_entries::decode(c.value);
     return;
   }
   store::ledger ledger(
-      0, [](const auto& numbers) { return std::vector<mqtt::message_ptr>(numbers.size()); });
+      0, {[](const auto& numbers) { return std::vector<mqtt::message_ptr>(numbers.size()); }, {}});
   if (!ledger.load(c)) return;
   for (const auto& m : ledger.kept().retained) check_message(m, bytes);
   for (const auto& d : ledger.kept().delayed) check_message(d.msg, bytes);

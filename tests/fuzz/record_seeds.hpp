@@ -27,7 +27,7 @@ inline std::string record_input(record_kind kind, const std::string& bytes) {
 inline std::set<std::string> store_inputs(const core::delivery& d, const core::will& will) {
   store::head head;
   head.client_id = head.user_name = "c";
-  store::ledger ledger(0, [](const auto&) { return std::vector<mqtt::message_ptr>(); });
+  store::ledger ledger(0, {[](const auto&) { return std::vector<mqtt::message_ptr>(); }, {}});
   ledger.start();
   ledger.take({.changes = {store::put_head(1, head), store::put_subscription(1, "a/#", {}),
                            store::put_retained(*d.msg, 0), store::put_delayed(1, 9, {}, *d.msg, 0),

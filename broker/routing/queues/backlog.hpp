@@ -1,6 +1,8 @@
 // What waits on the node's disk for one session, or for one group under one queue number. It asks
 // the store what core::long_queue needs to know, and tells it what was dropped.
 //
+// While the node has many waiting messages, it moves its newest ones into pages.
+//
 // Its owner decides when to read and when to free memory, and finishes the stored messages that it
 // gets, also those in core::tally::finished. Everything runs on the owner's reactor.
 //
@@ -13,6 +15,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <span>
 #include <string_view>
 #include <vector>
 
@@ -21,6 +24,10 @@
 #include "broker/routing/node_context.hpp"
 
 namespace dunlin {
+
+// How much memory the entries of all waiting messages take, by thresholds that rise.
+enum class index_size : uint8_t { small, over_half_of_budget, over_budget, at_limit };
+index_size index_size_of(const routing_context& n);
 
 class backlog : public std::enable_shared_from_this<backlog> {
  public:
@@ -56,9 +63,14 @@ class backlog : public std::enable_shared_from_this<backlog> {
 
   // -- messages come --
   void add(core::delivery&& d) { waiting_.add(std::move(d)); }
-  void restore(core::long_queue::stored&& s);  // when the node starts
+  // As in core::long_queue.
+  void set_highest_in_front(uint64_t number) { waiting_.set_highest_in_front(number); }
+  void restore(std::span<core::long_queue::stored> all);  // when the node starts
   // Frees the memory of the newest messages, if there are at least so many.
-  void let_go(size_t least);
+  // `is_read`: a receiver is connected. `in_front` lists the owner's stored messages that precede
+  // the backlog. Without it, all that is on its way to the backlog by now stays out of pages.
+  using message_list = std::function<std::vector<mqtt::message_ptr>()>;
+  void let_go(size_t least, bool is_read, const message_list& in_front = {});
 
   // -- messages go --
   // The first messages. Those that are on the disk alone come with an answer.
@@ -67,8 +79,9 @@ class backlog : public std::enable_shared_from_this<backlog> {
   void move_share(uint32_t share, backlog& to);
 
   // -- messages that nobody gets; write() has to follow --
-  void drop_oldest(core::tally& t, reason why);  // there has to be one
-  void drop_expired(core::tally& t);             // of the first ones
+  // There has to be one. It may drop up to `most` at once.
+  void drop_oldest(core::tally& t, reason why, size_t most = 1);
+  void drop_expired(core::tally& t);  // of the first ones
   void sweep(core::sweep_step& step, core::tally& t);
   // Of all that waits now, the receiver gets only the topics for which f returns true.
   void keep_only(topic_filter f);
@@ -83,16 +96,22 @@ class backlog : public std::enable_shared_from_this<backlog> {
   using names = std::vector<core::long_queue::name>;
   struct filter {
     size_t left = 0;  // of the first messages
-    topic_filter wants;
+    std::shared_ptr<topic_filter> wants;
   };
   struct purge_scan;
 
   int64_t clock_ms() const { return node_.disk->clock_ms(); }
   result pass_on(std::vector<core::delivery> all, core::tally& t);
   void drop_unread(const names& all, core::tally& t, reason why);
-  void note_gone(size_t place, size_t messages);
-  void note_gone(const std::vector<size_t>& rising_places);
-  void continue_purge(const std::shared_ptr<purge_scan>& scan, core::tally& t);
+  void note_gone(const core::long_queue::range& gone);
+  void note_erased(const std::vector<core::long_queue::range>& rising);
+  void send(store::page_request r, const names& unread = {}) const;
+  void page_out(bool is_read);
+  void ask_for_pages();
+  result take_changes(const core::long_queue::page_changes& c, core::tally& t, uint64_t closes);
+  size_t left_to(const purge_scan& scan) const;
+  void purge_page(uint64_t page);
+  void continue_purge(const std::shared_ptr<purge_scan>& scan);
   // Makes the callback for the store. f(its argument, tally) becomes an answer, unless the backlog
   // has ended by then.
   template <class Argument, class F>
@@ -105,7 +124,9 @@ class backlog : public std::enable_shared_from_this<backlog> {
   core::long_queue waiting_;
   size_t maybe_sent_ = 0;
   std::vector<filter> filters_;
-  names dropped_;  // since the last write()
+  std::vector<std::shared_ptr<purge_scan>> page_purges_;  // the first one runs
+  size_t to_open_ = 0;                                    // messages that should be readable
+  names dropped_;                                         // since the last write()
 };
 
 // Those of the stored sessions on this reactor. Null: the node's sessions have none.

@@ -56,6 +56,7 @@ uint64_t group_backlog::own_queue(bool is_declared) {
   if (!own_) {
     own_ =
         parts_.emplace_back(std::make_shared<backlog_part>(node_, group_, node_.disk->new_queue()));
+    own_->rest->set_highest_in_front(0);
     attach(*own_);
     node_.queues->hold(own_->queue, group_);
   }
@@ -86,7 +87,7 @@ void group_backlog::add(std::shared_ptr<backlog_part> part) {
   tally_.queued += part->first.size() + part->rest->length().messages;
   watch_expiry(home_.now_ms());
   attach(*part);
-  part->rest->let_go(1);
+  part->rest->let_go(1, false);
   parts_.insert(parts_.end() - (own_ ? 1 : 0), std::move(part));
 }
 
@@ -97,9 +98,9 @@ void group_backlog::let_go(bool has_takers) {
   const guard::kept_memory& kept = node_.guard.kept;
   const uint64_t bytes = own_->rest->waiting().bytes_in_memory();
   if (kept.is_short() || bytes > std::min(kept.queue_max(has_takers), with_takers_bytes))
-    own_->rest->let_go(1);
+    own_->rest->let_go(1, has_takers);
   else if (!has_takers)
-    own_->rest->let_go(without_takers);
+    own_->rest->let_go(without_takers, false);
 }
 
 // -- messages go --------------------------------------------------------------
@@ -185,13 +186,13 @@ void group_backlog::drop(item&& i, reason why) {
   finish(std::move(i));
 }
 
-bool group_backlog::drop_oldest(reason why) {
+bool group_backlog::drop_oldest(reason why, size_t most) {
   if (returned_.empty() && ready_.empty()) {
     const auto p = std::ranges::find_if(
         parts_, [](const part_ptr& i) { return !i->first.empty() || !i->rest->waiting().empty(); });
     if (p == parts_.end()) return false;
     if ((*p)->first.empty()) {
-      (*p)->rest->drop_oldest(tally_, why);
+      (*p)->rest->drop_oldest(tally_, why, most);
       take_result(**p);
       return true;
     }

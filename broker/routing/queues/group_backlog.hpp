@@ -76,8 +76,8 @@ class group_backlog {
   // False: no such message is lent.
   bool finish_loan(const mqtt::message& m);
   bool return_loan(const mqtt::message& m);
-  bool drop_oldest(reason why);  // false: nothing waits
-  void drop_expired();           // of the first ones
+  bool drop_oldest(reason why, size_t most = 1);  // as in backlog. False: nothing waits
+  void drop_expired();                            // of the first ones
 
   // Tells the store what has ended.
   void write();

@@ -157,8 +157,11 @@ void group_queue::discard() {
 
 void group_queue::discard_some() {
   constexpr uint64_t per_turn = 8192;
-  for (uint64_t n = 0; n < per_turn && to_discard_ > 0; ++n)
-    to_discard_ = backlog_.drop_oldest(&core::tally::session_ended) ? to_discard_ - 1 : 0;
+  for (uint64_t n = 0; n < per_turn && to_discard_ > 0; ++n) {
+    const uint64_t before = backlog_.waiting().messages;
+    const bool has_dropped = backlog_.drop_oldest(&core::tally::session_ended, to_discard_);
+    to_discard_ = has_dropped ? to_discard_ - (before - backlog_.waiting().messages) : 0;
+  }
 }
 
 void group_queue::run() {

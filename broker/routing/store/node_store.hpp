@@ -86,6 +86,8 @@ class node_store : public session_store {
   listed& listed_backlogs(size_t reactor) { return listed_backlogs_[reactor]; }
   // The wall clock when a message came. Only in the answer to a write().
   virtual int64_t arrival_ms(uint64_t number) const = 0;
+  // Likewise: all messages that the store has got have lower numbers.
+  virtual uint64_t next_number() const = 0;
 
  protected:
   std::atomic<uint64_t> bytes_max_{core::unlimited.bytes}, space_max_{core::unlimited.bytes};

@@ -8,6 +8,7 @@
 //             queue, 'r'                      retained messages are on their way to its client
 //   groups    a segment's number              who waits for which message, and what is finished
 //   messages  the first message's number      some messages (pieces.hpp)
+//             0xff, and more                  pages of long queues (pages.hpp)
 //   kept      'r', 'd', 'w' or 'o', and more  retained messages and the like (kept_records.hpp)
 //
 // Each value begins with its version, but for single numbers. Readers know all versions that a
@@ -48,7 +49,7 @@ inline bool is_declared(const head& h) { return h.epoch == 1; }
 
 // -- messages --
 
-// The session needs this message no longer, which it has never read.
+// The session needs this message or page no longer, which it has never read.
 change remove_unread(uint64_t queue, uint64_t number, uint32_t share = 0);
 
 // `clock_ms`: what the wall clock shows when the broker's clock shows 0, because a message's expiry

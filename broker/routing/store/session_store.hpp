@@ -65,16 +65,31 @@ inline uint64_t digest_of(std::string_view topic, std::string_view payload) {
 // By default, a request is synced if it has changes or unfinished messages.
 enum class sync_need : uint8_t { by_content, always, not_for_changes };
 
+// Of one queue (broker/modes/disk/store/pages.hpp). The store does this in steps, after its answer.
+struct page_request {
+  using lists = std::vector<std::vector<core::long_queue::stored>>;
+  using listed_pages = std::function<void(lists)>;
+
+  std::vector<core::long_queue::page_part> appends = {};
+  uint64_t closes = 0;  // an open page, of which nothing was sent
+  std::vector<uint64_t> opens = {};
+  bool only_looks = false;  // they stay closed
+  listed_pages done = {};   // gets their entries on a thread of the store, unless that ends before
+  // Messages and pages of a queue that ends. Some of them may be back after a crash before its end.
+  std::vector<core::long_queue::name> discards = {};
+};
+
 struct request {
   // In the order in which the messages were published. All entries of a message are in one request,
   // and no message object is in two requests.
   std::vector<entry> add = {};
-  uint64_t queue = 0;  // of `finished`
+  uint64_t queue = 0;  // of `finished` and `pages`
   std::vector<core::finished> finished = {};
   std::vector<change> changes = {};  // of heads and subscriptions: records.hpp makes them
   bool may_wait = false;             // for store.batch_interval_ms
   sync_need sync = sync_need::by_content;
   std::vector<exchange_step> steps = {};
+  std::shared_ptr<page_request> pages = {};
 
   // Takes out the entries that may be refused, and returns how many.
   size_t refuse() {
@@ -116,9 +131,13 @@ class session_store {
 
   // For operators, from any thread.
   struct numbers {
-    std::atomic<uint64_t> taken{0};    // messages, each for one session
-    std::atomic<uint64_t> written{0};  // of them; the others were finished before
-    std::atomic<uint64_t> waiting{0};  // not finished
+    std::atomic<uint64_t> taken{0};      // messages, each for one session
+    std::atomic<uint64_t> written{0};    // of them; the others were finished before
+    std::atomic<uint64_t> waiting{0};    // not finished
+    std::atomic<uint64_t> paged{0};      // of them
+    std::atomic<uint64_t> indexed{0};    // of them: memory has an entry for each
+    std::atomic<uint64_t> unindexed{0};  // the others
+    std::atomic<uint64_t> sessions{0};
     std::atomic<uint64_t> waiting_bytes{0};
     std::atomic<uint64_t> disk_bytes{0};  // also of finished messages, until they are removed
     std::atomic<uint64_t> refused{0};     // messages, each for one session

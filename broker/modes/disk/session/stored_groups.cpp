@@ -1,5 +1,6 @@
 #include "broker/modes/disk/session/stored_groups.hpp"
 
+#include <algorithm>
 #include <map>
 #include <memory>
 #include <utility>
@@ -25,12 +26,23 @@ void restore_parts(node_context& n, store::stored_session& s) {
     part->is_declared = store::is_declared(s.head);
     part->sets_rate = s.head.sets_rate;
   }
+  const auto share_of = [](const core::long_queue::stored& m) { return m.share(); };
+  if (!std::ranges::is_sorted(s.waiting, {}, share_of))
+    std::ranges::stable_sort(s.waiting, {}, share_of);
   // The others were on their way to a session that has ended.
-  for (core::long_queue::stored& m : s.waiting)
-    if (const auto part = parts.find(m.share()); part != parts.end())
-      part->second->rest->restore(std::move(m));
-    else
+  for (const core::long_queue::stored& m : s.waiting)
+    if (!parts.contains(m.share()))
       unused.changes.push_back(store::remove_unread(s.queue, m.number, m.share()));
+  std::vector<std::span<core::long_queue::stored>> lists;
+  lists.reserve(parts.size());
+  for (const auto& [share, part] : parts) {
+    const auto own = std::ranges::equal_range(s.waiting, share, {}, share_of);
+    lists.emplace_back(own.begin(), own.end());
+  }
+  for (auto list = lists.begin(); const auto& [share, part] : parts) {
+    part->rest->set_highest_in_front(0);
+    part->rest->restore(*list++);
+  }
   for (const core::delivery& d : s.messages) unused.finished.push_back({d.msg, d.share});
   if (parts.empty())
     unused.changes.push_back(store::remove_head(s.queue));

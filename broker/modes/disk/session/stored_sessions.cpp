@@ -34,8 +34,21 @@ Actor& actor_of(const Handle& h) {
 // such. A QoS 2 message that was sent is not among the waiting ones.
 uint32_t maybe_sent_of(const store::stored_session& s, uint32_t window) {
   uint32_t n = 0;
-  while (n < window && n < s.waiting.size() && s.waiting[n].qos != 2) ++n;
+  while (n < window && n < s.waiting.size() && s.waiting[n].qos != 2 &&
+         !core::is_page(s.waiting[n].number))
+    ++n;
   return n;
+}
+
+// Of the messages that precede its backlog.
+uint64_t highest_in_front_of(const store::stored_session& s, const store::checkpoint& known) {
+  uint64_t highest = 0;
+  const auto note = [&highest](uint64_t number) {
+    if (core::is_in_log(number)) highest = std::max(highest, number);
+  };
+  for (const core::delivery& d : s.messages) note(d.msg->number());
+  for (const store::checkpoint::item& i : known.items) note(i.number);
+  return highest;
 }
 
 // All messages here are of shared subscriptions.
@@ -85,6 +98,7 @@ session& restore(registry& r, store::stored_session s) {
     known.maybe_sent = 0;
   }
   const auto messages = s.waiting;
+  const uint64_t highest_in_front = highest_in_front_of(s, known);
   core::session_copy c = copy_of(std::move(s), r.node(), r.home().now_ms());
   c.out_of_step = known.out_of_step;
   c.qos2 = std::move(known.qos2);
@@ -92,9 +106,9 @@ session& restore(registry& r, store::stored_session s) {
   made.begin_with(c, {});
   resume_messages(made, known);
   expiry_sweep::watch_queue(made);
-  r.home().count().published.add(messages.size());
-  r.home().count().queued.add(messages.size());
-  disk_queue(made, made.deliveries()).restore(messages, known.maybe_sent);
+  disk_queue(made, made.deliveries()).restore(messages, known.maybe_sent, highest_in_front);
+  r.home().count().published.add(waiting_on_disk(made).size());
+  r.home().count().queued.add(waiting_on_disk(made).size());
   disk_storage::of(made.node()).note_length(made);
   return made;
 }

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "broker/modes/disk/store/pages.hpp"
 #include "broker/routing/store/node_store.hpp"
 #include "storage/database.hpp"
 
@@ -20,5 +21,11 @@ struct found_messages {
 };
 found_messages find_messages(const storage::database& db, const std::vector<uint64_t>& numbers,
                              int64_t clock_ms);
+
+// Reads for a ledger. `fault` gets the first failure, and has to outlive the result, as `db` has.
+disk_reader reader_of(const storage::database& db, int64_t clock_ms, rocksdb::Status& fault);
+// Calls f for each record of the family that a ledger loads, until it returns false.
+rocksdb::Status for_each_record(const storage::database& db, family of,
+                                const std::function<bool(const change&)>& f);
 
 }  // namespace dunlin::store

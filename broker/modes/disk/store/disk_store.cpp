@@ -13,15 +13,18 @@
 #include <system_error>
 #include <utility>
 
+#include "base/completion_guard.hpp"
 #include "base/kept_bytes.hpp"
 #include "base/log.hpp"
 #include "base/wall_clock.hpp"
+#include "broker/guard/ban_writer.hpp"
 #include "broker/guard/memory.hpp"
 #include "broker/modes/disk/store/database_files.hpp"
 #include "broker/modes/disk/store/ledger.hpp"
 #include "broker/modes/disk/store/restore_mark.hpp"
 #include "broker/routing/store/kept_records.hpp"
 #include "storage/batch_interval.hpp"
+#include "storage/data_format.hpp"
 #include "storage/group_commit.hpp"
 #include "storage/repair.hpp"
 #include "storage/volume.hpp"
@@ -74,9 +77,12 @@ class disk_store final : public node_store {
   kept_messages& kept() override { return ledger_->kept(); }
   uint64_t new_queue() override { return ledger_->new_queue(); }
   int64_t clock_ms() const override { return ledger_->clock_ms(); }
-  int64_t arrival_ms(uint64_t number) const override { return ledger_->arrival_ms(number); }
+  int64_t arrival_ms(uint64_t number) const override {
+    return ledger_->arrival_ms(db_.fault().ok() || core::is_in_log(number) ? number : 0);
+  }
+  uint64_t next_number() const override { return ledger_->segments().next_number(); }
   void write(request r, answer done) override {
-    const bool is_lazy = r.add.empty() && r.changes.empty() && !done;
+    const bool is_lazy = r.add.empty() && r.changes.empty() && !r.pages && !done;
     count_.requests.fetch_add(1, std::memory_order_relaxed);
     item i{std::move(r), std::move(done)};
     for (const change& c : i.what.changes) i.change_bytes += c.key.size() + c.value.size();
@@ -112,7 +118,10 @@ class disk_store final : public node_store {
   clock::time_point handle(std::vector<item>& items);
   bool remove_new(request& r);
   void look_at_room();
-  void note_numbers();
+  std::string data_dir() const { return std::filesystem::path(path_).parent_path(); }
+  void mark_format();
+  void unmark_format();
+  void free_space();
   bool commit();
   bool write_batch();
   void refuse(std::vector<item>& items);
@@ -128,11 +137,15 @@ class disk_store final : public node_store {
   int64_t alive_ms_ = 0;       // wall clock: when the store has noted the time
   clock::time_point room_at_;  // when it looks at the disk again
   bool has_room_ = true;
+  bool has_paged_format_ = false;  // the file `format` says so
+  uint64_t freed_bytes_ = 0;       // by pages, since the last flush
+  clock::time_point flush_at_;
   bool has_repair_note_ = false;  // it stays until the effect of the repair is on the disk
   // What is being written. After a fault it is written again before anything else, because it may
   // be on the disk already.
   ledger::batch batch_;
   std::vector<answer> waiting_;  // for it
+  completion_guard after_last_write_;
   std::unique_ptr<storage::group_commit<item>> writer_;
   std::deque<question> asked_;                               // the reader's
   std::unique_ptr<storage::group_commit<question>> reader_;  // ends first
@@ -141,18 +154,8 @@ class disk_store final : public node_store {
 // -- reading ------------------------------------------------------------------
 
 absl::Status disk_store::load(family f) {
-  const std::unique_ptr<rocksdb::Iterator> at(
-      db_->NewIterator({}, db_.family(static_cast<size_t>(f))));
-  change c{f, {}};
-  for (at->SeekToFirst(); at->Valid(); at->Next()) {
-    c.key = at->key().ToStringView();
-    c.value = at->value().ToStringView();
-    if (!ledger_->load(c))
-      return db_.error("cannot be read", rocksdb::Status::NotSupported(
-                                             "unknown value format: another version of dunlin has "
-                                             "written it. Use that version again"));
-  }
-  return at->status().ok() ? absl::OkStatus() : db_.error("cannot be read", at->status());
+  const auto s = for_each_record(db_, f, [this](const change& c) { return ledger_->load(c); });
+  return s.ok() ? absl::OkStatus() : db_.error("cannot be read", s);
 }
 
 // The effects of a repair or a restore are written at once, and only then is its mark removed.
@@ -173,21 +176,19 @@ absl::Status disk_store::open(bool was_repaired) {
   std::string alive;
   const auto read = db_->Get({}, ledger::alive_key, &alive);
   if (!read.ok() && !read.IsNotFound()) return db_.error("cannot be read", read);
-  ledger_.emplace(
-      ledger::time_at_start(alive, wall_ms_()) - broker_ms(),
-      [this](const auto& n) {
-        found_messages all = find_messages(db_, n, clock_ms());
-        last_read_ = all.status;
-        return std::move(all.messages);
-      },
-      storage::share_of_volume(path_, 32, segments::waste_bytes_max));
+  const int64_t offset_ms = ledger::time_at_start(alive, wall_ms_()) - broker_ms();
+  ledger_.emplace(offset_ms, reader_of(db_, offset_ms, last_read_),
+                  storage::share_of_volume(path_, 32, segments::waste_bytes_max));
   if (auto s = load(family::meta); !s.ok()) return s;
   auto queues = std::async(std::launch::async, [this] { return load(family::segments); });
-  for (const family f : {family::sessions, kept_family})
+  for (const family f : {family::sessions, kept_family, messages_family})
     if (auto s = load(f); !s.ok()) return s;
   if (auto s = queues.get(); !s.ok()) return s;
   if (auto s = start_ledger(was_repaired || db_.was_repaired()); !s.ok()) return s;
-  note_numbers();
+  has_paged_format_ = storage::has_paged_format(data_dir());
+  mark_format();
+  after_last_write_ = completion_guard([this] { unmark_format(); });
+  ledger_->publish(count_);
   look_at_room();
   count_.refuses = !has_room_;
   const auto write_all = [this](std::vector<item>& items) {
@@ -195,7 +196,7 @@ absl::Status disk_store::open(bool was_repaired) {
     const auto requests = std::ranges::count_if(items, [](const item& i) { return i.damage.ok(); });
     // A second without work. The allocator keeps the buffers of a burst in this thread's heap,
     // where they would count as overload for as long as the node is idle.
-    if (items.empty()) guard::give_memory_back();
+    if (items.empty() && !ledger_->has_work()) guard::give_memory_back();
     size_t change_bytes = 0;
     for (const item& i : items) change_bytes += i.change_bytes;
     const clock::time_point wake = handle(items);
@@ -206,7 +207,8 @@ absl::Status disk_store::open(bool was_repaired) {
   };
   writer_ =
       std::make_unique<storage::group_commit<item>>(write_all, storage::batch_interval_ms(limits_));
-  if (!has_room_) write({}, {});  // the writer then looks at the disk every second
+  // The writer then looks at the disk every second, and resumes its work.
+  if (!has_room_ || ledger_->has_work()) write({}, {});
   reader_ = std::make_unique<storage::group_commit<question>>(
       [this](std::vector<question>& asked) { return answer_all(asked); });
   return absl::OkStatus();
@@ -290,7 +292,8 @@ clock::time_point disk_store::handle(std::vector<item>& items) {
     ledger_->note_time(alive_ms_, broker_ms());
     if (items.empty()) items.emplace_back();
   }
-  if (items.empty() && ledger_->segments().is_rewriting()) items.emplace_back();
+  if (items.empty() && (ledger_->segments().is_rewriting() || ledger_->has_work()))
+    items.emplace_back();
   if (!items.empty()) ledger_->note_arrival(wall_ms_());
   size_t bytes = 0;
   for (size_t i = 0; i < items.size(); ++i) {
@@ -308,26 +311,48 @@ clock::time_point disk_store::handle(std::vector<item>& items) {
     return clock::now() + retry_interval;
   }
   look_at_room();  // last, so that the node knows of a full disk before anything is refused
+  free_space();
   const clock::time_point wake = std::min(db_.sync_when_due(), room_at_);
+  if (ledger_->has_work())
+    return ledger_->pages().is_stalled() ? std::min(wake, clock::now() + retry_interval)
+                                         : clock::now();
   return ledger_->segments().is_rewriting() ? std::min(wake, clock::now() + rewrite_interval)
                                             : wake;
 }
 
-void disk_store::note_numbers() {
-  const segments& g = ledger_->segments();
-  count_.taken = g.taken();
-  count_.written = g.written();
-  count_.waiting = g.waiting();
-  count_.waiting_bytes = g.waiting_bytes();
-  count_.disk_bytes = g.disk_bytes();
+// Deleted pages keep their space until the deletions are in a table, which RocksDB then compacts.
+void disk_store::free_space() {
+  constexpr uint64_t freed_bytes_min = 1 << 20;
+  constexpr std::chrono::seconds flush_interval{10};
+  if (freed_bytes_ < freed_bytes_min || clock::now() < flush_at_ || !db_.fault().ok()) return;
+  freed_bytes_ = 0;
+  flush_at_ = clock::now() + flush_interval;
+  db_.begin_flush();
+}
+
+// Before the first page is written. If this fails, older versions refuse the ledger's own format.
+void disk_store::mark_format() {
+  if (has_paged_format_ || ledger_->pages().empty()) return;
+  has_paged_format_ = guard::replace_file(data_dir() + "/format", storage::paged_format_line).ok();
+}
+
+void disk_store::unmark_format() {
+  if (has_paged_format_ && ledger_->pages().empty() && batch_.changes.empty() && db_.fault().ok() &&
+      db_->SyncWAL().ok())
+    guard::replace_file(data_dir() + "/format", storage::format_line).IgnoreError();
 }
 
 bool disk_store::commit() {
+  const uint64_t paged_bytes = ledger_->pages().bytes();
+  last_read_ = {};
   batch_ = ledger_->next();
-  note_numbers();
+  freed_bytes_ += paged_bytes - std::min(paged_bytes, ledger_->pages().bytes());
+  ledger_->publish(count_);
+  mark_format();
   if (write_batch()) {
     if (std::exchange(has_repair_note_, false) && db_->SyncWAL().ok())
       storage::take_repair_note(path_);
+    if (ledger_->pages().is_stalled()) db_.check(db_.error("cannot be read", last_read_));
     return true;
   }
   log::error("sessions_not_stored",
@@ -349,7 +374,8 @@ bool disk_store::write_batch() {
   }
   if (!batch_.changes.empty())
     if (!db_.write(b, batch_.durable).ok()) return false;
-  batch_ = {};
+  const ledger::batch written = std::exchange(batch_, {});
+  for (const auto& f : written.to_call) f();
   for (const answer& done : std::exchange(waiting_, {})) done(true);
   return true;
 }

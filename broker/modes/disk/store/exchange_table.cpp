@@ -1,5 +1,7 @@
 #include "broker/modes/disk/store/exchange_table.hpp"
 
+#include <absl/container/flat_hash_map.h>
+
 #include <algorithm>
 #include <memory>
 #include <string>
@@ -18,18 +20,20 @@ checkpoint& exchanges_of(stored_session& s) {
   return *s.exchanges;
 }
 
-// Both lists of the session are sorted by number.
-checkpoint::item item_in_flight_of(const stored_session& s, uint64_t number, uint32_t share,
-                                   uint8_t qos) {
-  using at = core::outgoing::stage;
-  const auto number_of = [](const core::delivery& d) { return d.msg->number(); };
-  for (auto d = std::ranges::lower_bound(s.messages, number, {}, number_of);
-       d != s.messages.end() && number_of(*d) == number; ++d)
-    if (d->share == share) return {{*d, at::published, true}, number};
-  for (auto w = std::ranges::lower_bound(s.waiting, number, {}, &core::long_queue::stored::number);
-       w != s.waiting.end() && w->number == number; ++w)
-    if (w->share() == share) return {{w->to_delivery({}), at::published, true}, number};
-  return {{{}, qos == 2 ? at::released : at::done, true}};
+// Gives the items the messages that still wait. The others keep their stage.
+void find_in_flight(const stored_session& s, std::vector<checkpoint::item>& items) {
+  absl::flat_hash_map<std::pair<uint64_t, uint32_t>, checkpoint::item*> sought;
+  for (checkpoint::item& i : items) {
+    const std::pair name(std::exchange(i.number, 0), std::exchange(i.message.d.share, 0));
+    if (name.first != 0) sought[name] = &i;
+  }
+  const auto take = [&](uint64_t number, uint32_t share, const auto& delivery) {
+    if (const auto found = sought.extract(std::pair(number, share)))
+      *found.mapped() = {{delivery(), core::outgoing::stage::published, true}, number};
+  };
+  for (const core::delivery& d : s.messages) take(d.msg->number(), d.share, [&] { return d; });
+  for (auto w = s.waiting.begin(); w != s.waiting.end() && !sought.empty(); ++w)
+    take(w->number, w->share(), [&] { return w->to_delivery({}); });
 }
 
 }  // namespace
@@ -88,6 +92,8 @@ std::vector<change> exchange_table::start(std::vector<stored_session>& all, uint
 }
 
 void exchange_table::recover(stored_session& s, const entries& loaded) {
+  using at = core::outgoing::stage;
+  std::vector<checkpoint::item> sent;
   for (auto i = loaded.lower_bound({s.queue, 0}); i != loaded.end() && i->first.first == s.queue;
        ++i) {
     const auto& [k, e] = *i;
@@ -96,12 +102,17 @@ void exchange_table::recover(stored_session& s, const entries& loaded) {
       c.stored_ids.emplace_back(static_cast<uint16_t>(k.second), e.value);
       put(k, e);
     } else if (!s.stopped_in_order) {  // the sequence numbers have no gaps
-      checkpoint::item item = item_in_flight_of(s, e.value, e.share, e.qos);
-      if (c.items.empty()) c.first_sequence = k.second - sequence_0;
-      if (!c.items.empty() || item.message.at != core::outgoing::stage::done)
-        c.items.push_back(std::move(item));
+      if (sent.empty()) c.first_sequence = k.second - sequence_0;
+      sent.push_back({{{.share = e.share}, e.qos == 2 ? at::released : at::done, true}, e.value});
     }
   }
+  if (sent.empty()) return;
+  find_in_flight(s, sent);
+  const auto first = std::ranges::find_if(
+      sent, [](const checkpoint::item& i) { return i.message.at != at::done; });
+  s.exchanges->first_sequence += static_cast<uint64_t>(first - sent.begin());
+  sent.erase(sent.begin(), first);
+  s.exchanges->items = std::move(sent);
 }
 
 void exchange_table::put_flight(uint64_t queue, checkpoint& c) {

@@ -24,6 +24,11 @@ storage::database_options of_a_copy(const std::string& path) {
   return o;
 }
 
+disk_reader tolerant(disk_reader r) {
+  r.has_failed = [] { return false; };
+  return r;
+}
+
 class copied_store final : public inspection {
  public:
   explicit copied_store(std::string path) : path_(std::move(path)), db_(of_a_copy(path_)) {}
@@ -34,16 +39,18 @@ class copied_store final : public inspection {
   }
 
   absl::Status read(bool was_restored);
-  std::vector<mqtt::message_ptr> messages(const stored_session& s) override;
+  void for_each_entry(const stored_session& s,
+                      const std::function<void(const core::long_queue::stored&)>& f) override;
+  void for_each_message(const stored_session& s,
+                        const std::function<void(const core::delivery&)>& f) override;
 
  private:
   void read(family f, const char* name);
 
   const std::string path_;
   std::optional<storage::database> db_;
-  ledger ledger_{clock_ms, [this](const auto& numbers) {
-                   return find_messages(*db_, numbers, clock_ms).messages;
-                 }};
+  rocksdb::Status fault_;  // what cannot be read is reported as missing
+  ledger ledger_{clock_ms, tolerant(reader_of(*db_, clock_ms, fault_))};
 };
 
 absl::Status copied_store::read(bool was_restored) {
@@ -54,6 +61,7 @@ absl::Status copied_store::read(bool was_restored) {
   read(family::meta, "numbers");
   read(family::sessions, "sessions");
   read(family::segments, "queues");
+  read(messages_family, "pages of long queues");
   read(kept_family, "retained and delayed messages and wills");
   sessions_ = ledger_.start({.was_restored = was_restored});
   kept_ = &ledger_.kept();
@@ -61,25 +69,50 @@ absl::Status copied_store::read(bool was_restored) {
 }
 
 void copied_store::read(family f, const char* name) {
-  const std::unique_ptr<rocksdb::Iterator> at(
-      (*db_)->NewIterator({}, db_->family(static_cast<size_t>(f))));
   size_t damaged = 0;
-  for (at->SeekToFirst(); at->Valid(); at->Next())
-    if (!ledger_.load({f, at->key().ToString(), at->value().ToString()})) ++damaged;
+  const rocksdb::Status s = for_each_record(*db_, f, [&](const change& c) {
+    if (!ledger_.load(c)) ++damaged;
+    return true;
+  });
   if (damaged)
     faults_.push_back(std::string(name) + ": " + std::to_string(damaged) +
                       " records are damaged, or of another version");
-  if (!at->status().ok()) faults_.push_back(std::string(name) + ": " + at->status().ToString());
+  if (!s.ok()) faults_.push_back(std::string(name) + ": " + s.ToString());
 }
 
-std::vector<mqtt::message_ptr> copied_store::messages(const stored_session& s) {
-  std::vector<mqtt::message_ptr> all;
-  for (const core::delivery& d : s.messages) all.push_back(d.msg);
+// An entry that is missing from its page has the number 0.
+void copied_store::for_each_entry(const stored_session& s,
+                                  const std::function<void(const core::long_queue::stored&)>& f) {
+  for (const core::long_queue::stored& w : s.waiting) {
+    if (!core::is_page(w.number)) {
+      f(w);
+      continue;
+    }
+    auto entries = ledger_.pages().entries(core::page_of(w.number));
+    while (entries.size() < core::messages_of(w.number))
+      entries.emplace_back().set_share(w.share());
+    for (const core::long_queue::stored& e : entries) f(e);
+  }
+}
+
+void copied_store::for_each_message(const stored_session& s,
+                                    const std::function<void(const core::delivery&)>& f) {
+  constexpr core::amount read_at_once{2048, 16 << 20};
+  for (const core::delivery& d : s.messages) f(d);
+  std::vector<core::long_queue::stored> entries;
   std::vector<uint64_t> numbers;
-  for (const auto& w : s.waiting) numbers.push_back(w.number);
-  for (mqtt::message_ptr& m : find_messages(*db_, numbers, clock_ms).messages)
-    all.push_back(std::move(m));
-  return all;
+  core::amount sum;
+  const auto read_entries = [&] {
+    auto found = find_messages(*db_, std::exchange(numbers, {}), clock_ms).messages;
+    for (size_t i = 0; i < found.size(); ++i) f(entries[i].to_delivery(std::move(found[i])));
+    entries.clear();
+    sum = {};
+  };
+  for_each_entry(s, [&](const core::long_queue::stored& e) {
+    numbers.push_back(entries.emplace_back(e).number);
+    if ((sum += {1, e.bytes}).reaches(read_at_once)) read_entries();
+  });
+  read_entries();
 }
 
 }  // namespace

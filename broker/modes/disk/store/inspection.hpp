@@ -8,6 +8,7 @@
 #include <absl/status/statusor.h>
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -25,8 +26,12 @@ class inspection {
   const std::vector<std::string>& faults() const { return faults_; }
   const std::vector<stored_session>& sessions() const { return sessions_; }
   const kept_messages& kept() const { return *kept_; }
-  // What waits for the session. Null: it cannot be read.
-  virtual std::vector<mqtt::message_ptr> messages(const stored_session& s) = 0;
+  // What waits for the session, in order. They read a part at a time.
+  virtual void for_each_entry(const stored_session& s,
+                              const std::function<void(const core::long_queue::stored&)>& f) = 0;
+  // Also stored_session::messages. Without a message: it cannot be read.
+  virtual void for_each_message(const stored_session& s,
+                                const std::function<void(const core::delivery&)>& f) = 0;
 
  protected:
   std::vector<std::string> faults_;

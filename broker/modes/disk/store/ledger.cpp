@@ -16,7 +16,7 @@ namespace dunlin::store {
 namespace {
 
 // Of all that is in the store. A program that knows only older forms must not open it.
-constexpr uint32_t format = 2;
+constexpr uint32_t format = 2, format_with_pages = 3;
 constexpr const char *format_key = "format", *numbers_key = "numbers";
 constexpr uint64_t numbers_at_once = 1ull << 32;
 
@@ -62,26 +62,60 @@ class shared_to_read {
   shared_to_read(const std::vector<stored_session>& all, bool reads_all)
       : all_(all), reads_all_(reads_all) {}
 
-  bool operator()(uint32_t place, uint32_t share) {
-    constexpr size_t of_left_group_max = 500;
-    if (share == 0 || place == all_.size()) return false;
+  // Whether the page has to be opened for that.
+  bool needs(uint32_t place, uint32_t share) {
+    return share != 0 &&
+           (reads_all_ || (left(place, share) > 0 && opened_.emplace(place, share).second));
+  }
+  bool operator()(uint32_t place, const core::long_queue::stored& s) {
+    if (!s.is_shared || place == all_.size()) return false;
     if (reads_all_) return true;
+    size_t& n = left(place, s.share());
+    if (core::is_page(s.number)) n = 0;
+    if (n == 0) return false;
+    --n;
+    return true;
+  }
+
+ private:
+  size_t& left(uint32_t place, uint32_t share) {
+    constexpr size_t of_left_group_max = 500;
     const auto [entry, is_new] = left_.try_emplace(std::pair(place, share), of_left_group_max);
     if (is_new)
       for (const auto& [text, subscription] : all_[place].subscriptions)
         if (const auto s = mqtt::parse_shared(text);
             s && core::share_of(s->group, s->filter) == share)
           entry->second = 0;
-    if (entry->second == 0) return false;
-    --entry->second;
-    return true;
+    return entry->second;
   }
 
- private:
   const std::vector<stored_session>& all_;
   const bool reads_all_;
   absl::flat_hash_map<std::pair<uint32_t, uint32_t>, size_t> left_;  // by place and share
+  absl::flat_hash_set<std::pair<uint32_t, uint32_t>> opened_;
 };
+
+// Calls f(queue, place, entry) for the entries of the log and of `paged`, in each queue's order.
+template <class F>
+void merge_entries(const segments& log, const std::vector<pages::listed>& paged,
+                   const places& place_of, size_t sessions, const F& f) {
+  std::vector<size_t> next(paged.empty() ? 0 : sessions + 1, paged.size());
+  for (size_t i = paged.size(); i-- > 0;) next[place_of(paged[i].queue)] = i;
+  const auto list_paged = [&](uint64_t queue, uint32_t place, uint64_t below) {
+    for (size_t& i = next[place];
+         i < paged.size() && paged[i].queue == queue && paged[i].order < below; ++i)
+      f(queue, place, core::long_queue::stored(paged[i].what));
+  };
+  log.for_each([&](uint64_t queue, uint32_t share, core::long_queue::stored&& s) {
+    const uint32_t place = place_of(queue);
+    if (!paged.empty()) list_paged(queue, place, s.number + 1);
+    s.set_share(share);
+    f(queue, place, std::move(s));
+  });
+  for (uint32_t place = 0; place < next.size(); ++place)
+    if (next[place] < paged.size() && place_of(paged[next[place]].queue) == place)
+      list_paged(paged[next[place]].queue, place, UINT64_MAX);
+}
 
 }  // namespace
 
@@ -105,12 +139,16 @@ bool ledger::load(const change& c) {
     return c.key.size() > 8 && read_session_part(c.key, c.value, session_of(queue_of(c.key)));
   if (c.in == family::segments)
     return c.key.size() == 8 && segments_.load(key_number(c.key), c.value);
+  if (c.in == messages_family) return pages_.load(c.key, c.value);
   if (c.in == kept_family) return read_kept(c.key, c.value, clock_ms_, kept_);
   if (is_checkpoint(c)) checkpoint_.push_back(c);
   if (c.key.starts_with(connection_prefix)) kept_.connections.push_back(c);
   exchanges_.load(c);
   byte_reader in{c.value};
-  if (c.key == format_key) return in.number<uint32_t>() == format;
+  if (c.key == format_key) {
+    format_ = in.number<uint32_t>();
+    return format_ == format || format_ == format_with_pages;
+  }
   if (c.key == numbers_key) bound_ = in.number<uint64_t>();
   if (c.key == alive_key) {
     kept_.alive_ms = in.number<int64_t>();
@@ -128,51 +166,7 @@ std::vector<stored_session> ledger::start(const start_options& o) {
   std::erase_if(loaded_, [](const stored_session& s) { return s.head.client_id.empty(); });
   live_.reserve(loaded_.size());
   for (const stored_session& s : loaded_) live_.insert(s.queue);
-  places place_of(loaded_);
-  // Of each session: first how many messages it has, then where the next one goes.
-  std::vector<size_t> next(loaded_.size() + 1);
-  std::vector<uint32_t> entry_places;
-  std::vector<bool> is_read;
-  entry_places.reserve(segments_.waiting());
-  shared_to_read wants(loaded_, o.reads_shared);
-  segments_.for_each([&](uint64_t queue, uint32_t share, core::long_queue::stored&&) {
-    const uint32_t place = entry_places.emplace_back(place_of(queue));
-    is_read.push_back(wants(place, share));
-    if (!is_read.back()) ++next[place];
-  });
-  kept_.waiting.resize(std::accumulate(next.begin(), next.end() - 1, size_t{0}));
-  for (size_t i = 0, first = 0; i < loaded_.size(); first += loaded_[i++].waiting.size())
-    loaded_[i].waiting = std::span(kept_.waiting).subspan(first, std::exchange(next[i], first));
-  struct of_group {
-    uint64_t queue;
-    uint32_t share;
-    core::long_queue::stored what;
-  };
-  std::vector<of_group> shared, of_nobody;
-  size_t index = 0;
-  segments_.for_each([&](uint64_t queue, uint32_t share, core::long_queue::stored&& s) {
-    const uint32_t place = entry_places[index];
-    s.set_share(share);
-    if (place == loaded_.size())
-      of_nobody.push_back({queue, share, std::move(s)});
-    else if (is_read[index])
-      shared.push_back({queue, share, std::move(s)});
-    else
-      kept_.waiting[next[place]++] = std::move(s);
-    ++index;
-  });
-  for (const of_group& i : of_nobody) segments_.finish(i.queue, i.what.number, i.share);
-  std::vector<uint64_t> numbers;
-  numbers.reserve(shared.size());
-  for (const of_group& i : shared) numbers.push_back(i.what.number);
-  auto found = read_(numbers);
-  for (size_t i = 0; i < shared.size(); ++i) {
-    auto& [queue, share, s] = shared[i];
-    if (found[i])
-      session_of(queue).messages.push_back(s.to_delivery(std::move(found[i])));
-    else
-      segments_.finish(queue, s.number, share);
-  }
+  list_messages(o.reads_shared);
   apply_checkpoint();
   take({.changes = exchanges_.start(loaded_, bound_, o)});
   needs_new_bound_ = o.was_repaired || o.was_restored;
@@ -180,6 +174,58 @@ std::vector<stored_session> ledger::start(const start_options& o) {
   read_messages_in_flight();
   set_will_deadlines();
   return std::exchange(loaded_, {});
+}
+
+void ledger::list_messages(bool reads_shared) {
+  using stored = core::long_queue::stored;
+  const places place_of(loaded_);
+  shared_to_read wants(loaded_, reads_shared);
+  std::vector<store::pages::listed> paged;
+  for (store::pages::listed& p :
+       pages_.start([this](uint64_t queue) { return live_.contains(queue); })) {
+    if (!wants.needs(place_of(p.queue), p.what.share()) && !p.is_open) {
+      paged.push_back(std::move(p));
+      continue;
+    }
+    for (stored& s : pages_.open(core::page_of(p.what.number)))
+      paged.push_back({p.queue, p.order, std::move(s)});
+  }
+  const auto for_each = [&](const auto& f) {
+    merge_entries(segments_, paged, place_of, loaded_.size(), f);
+  };
+  // Of each session: first how many messages it has, then where the next one goes.
+  std::vector<size_t> next(loaded_.size() + 1);
+  std::vector<bool> is_read;
+  for_each([&](uint64_t, uint32_t place, const stored& s) {
+    is_read.push_back(wants(place, s));
+    if (!is_read.back()) ++next[place];
+  });
+  kept_.waiting.resize(std::accumulate(next.begin(), next.end() - 1, size_t{0}));
+  for (size_t i = 0, first = 0; i < loaded_.size(); first += loaded_[i++].waiting.size())
+    loaded_[i].waiting = std::span(kept_.waiting).subspan(first, std::exchange(next[i], first));
+  std::vector<std::pair<uint64_t, stored>> shared, of_nobody;
+  size_t index = 0;
+  for_each([&](uint64_t queue, uint32_t place, stored&& s) {
+    if (place == loaded_.size())
+      of_nobody.emplace_back(queue, std::move(s));
+    else if (is_read[index])
+      shared.emplace_back(queue, std::move(s));
+    else
+      kept_.waiting[next[place]++] = std::move(s);
+    ++index;
+  });
+  for (const auto& [queue, s] : of_nobody) finish(queue, s.number, s.share());
+  std::vector<uint64_t> numbers;
+  numbers.reserve(shared.size());
+  for (const auto& [queue, s] : shared) numbers.push_back(s.number);
+  auto found = read_(numbers);
+  for (size_t i = 0; i < shared.size(); ++i) {
+    const auto& [queue, s] = shared[i];
+    if (found[i])
+      session_of(queue).messages.push_back(s.to_delivery(std::move(found[i])));
+    else
+      finish(queue, s.number, s.share());
+  }
 }
 
 void ledger::apply_checkpoint() {
@@ -244,15 +290,44 @@ void ledger::note_repair() {
   needs_sync_ = needs_new_bound_ = true;
 }
 
+void ledger::finish(uint64_t queue, uint64_t number, uint32_t share) {
+  if (core::is_in_log(number)) [[likely]]
+    segments_.finish(queue, number, share);
+  else
+    pages_.finish(queue, number, share);
+}
+
+// In steps, because all that is published meanwhile waits.
+void ledger::discard_some() {
+  constexpr size_t at_once = 16'384;
+  for (size_t left = at_once; !discards_.empty(); discards_.pop_front())
+    for (auto& [queue, names] = discards_.front(); !names.empty(); names.pop_back()) {
+      if (left-- == 0) return;
+      finish(queue, names.back().number, names.back().share);
+    }
+}
+
+void ledger::publish(session_store::numbers& to) const {
+  to.taken = segments_.taken();
+  to.written = segments_.written();
+  to.waiting = segments_.waiting() + pages_.waiting();
+  to.paged = pages_.waiting();
+  to.indexed = segments_.waiting() + pages_.waiting_in_memory();
+  to.unindexed = pages_.waiting() - std::min(pages_.waiting(), pages_.waiting_in_memory());
+  to.sessions = live_.size();
+  to.waiting_bytes = segments_.waiting_bytes() + pages_.bytes();
+  to.disk_bytes = segments_.disk_bytes() + pages_.bytes();
+}
+
 void ledger::take(request&& r) {
   if (!r.add.empty()) segments_.add(std::move(r.add));
-  for (const core::finished& f : r.finished) segments_.finish(r.queue, f.msg->number(), f.share);
+  for (const core::finished& f : r.finished) finish(r.queue, f.msg->number(), f.share);
   for (const exchange_step& s : r.steps)
     if (live_.contains(s.queue)) exchanges_.take(s);
   needs_sync_ |= r.sync == sync_need::always;
   for (change& c : r.changes) {
     if (c.in == family::segments) {  // remove_unread()
-      segments_.finish(queue_of(c.key), key_number(c.key), byte_reader{c.value}.number<uint32_t>());
+      finish(queue_of(c.key), key_number(c.key), byte_reader{c.value}.number<uint32_t>());
       continue;
     }
     if (c.in == family::sessions && is_head(c.key)) {
@@ -261,6 +336,7 @@ void ledger::take(request&& r) {
         constexpr size_t ended_max = 7000;
         if (ended_.size() >= ended_max) ended_earlier_ = std::exchange(ended_, {});
         ended_.insert(queue_of(c.key));
+        if (!pages_.empty()) ended_now_.push_back(queue_of(c.key));
         exchanges_.erase(queue_of(c.key));
       } else {
         live_.insert(queue_of(c.key));
@@ -270,6 +346,9 @@ void ledger::take(request&& r) {
     std::pair key(c.in, c.key);
     changes_.insert_or_assign(std::move(key), std::move(c));
   }
+  if (!r.pages) return;
+  if (!r.pages->discards.empty()) discards_.emplace_back(r.queue, std::move(r.pages->discards));
+  pages_.take(r.queue, std::move(*r.pages));
 }
 
 ledger::batch ledger::next() {
@@ -278,6 +357,10 @@ ledger::batch ledger::next() {
   exchanges_.write(b.changes);
   for (auto& [key, c] : std::exchange(changes_, {})) b.changes.push_back(std::move(c));
   const auto lives = [this](uint64_t queue) { return live_.contains(queue); };
+  for (const uint64_t queue : std::exchange(ended_now_, {}))
+    if (!lives(queue)) pages_.end_queue(queue);
+  discard_some();
+  pages_.write(segments_, b.changes, b.to_call);
   if (segments_.write(lives, b.changes)) b.durable = true;
   const auto may_live = [this](uint64_t queue) {
     return live_.contains(queue) || !(ended_.contains(queue) || ended_earlier_.contains(queue));
@@ -288,9 +371,11 @@ ledger::batch ledger::next() {
   if (std::exchange(needs_new_bound_, false) || (!b.changes.empty() && used > bound_)) {
     bound_ = std::max(used, bound_) + numbers_at_once;
     exchanges_.write_marker(bound_, b.changes);
-    b.changes.push_back(put_meta(format_key, format));
     b.changes.push_back(put_meta(numbers_key, bound_));
   }
+  const uint32_t needed = pages_.empty() ? format : format_with_pages;
+  if (!b.changes.empty() && std::exchange(format_, needed) != needed)
+    b.changes.push_back(put_meta(format_key, needed));
   for (change& c : b.changes)
     if (is_checkpoint(c) && !c.removes) put_number(c.value, bound_);
   return b;

@@ -14,6 +14,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <string>
 #include <string_view>
@@ -22,6 +23,7 @@
 
 #include "broker/modes/disk/store/arrival_times.hpp"
 #include "broker/modes/disk/store/exchange_table.hpp"
+#include "broker/modes/disk/store/pages.hpp"
 #include "broker/modes/disk/store/segments.hpp"
 #include "broker/routing/store/node_store.hpp"
 
@@ -33,12 +35,15 @@ class ledger {
     std::vector<change> changes = {};
     // It must be on the disk before the requests are answered.
     bool durable = false;
+    store::pages::answers to_call = {};  // when it has been written
   };
 
-  // `clock_ms`: as in records.hpp. `read`: finds messages on the disk.
-  ledger(int64_t clock_ms, const segments::reader& read,
-         uint64_t waste_max = segments::waste_bytes_max)
-      : clock_ms_(clock_ms), read_(read), segments_(clock_ms, read, waste_max) {}
+  // `clock_ms`: as in records.hpp.
+  ledger(int64_t clock_ms, const disk_reader& disk, uint64_t waste_max = segments::waste_bytes_max)
+      : clock_ms_(clock_ms),
+        read_(disk.messages),
+        segments_(clock_ms, disk.messages, waste_max),
+        pages_(clock_ms, disk) {}
 
   int64_t clock_ms() const { return clock_ms_; }
 
@@ -47,8 +52,8 @@ class ledger {
   // `alive`: the value of alive_key, or nothing.
   static int64_t time_at_start(std::string_view alive, int64_t wall_ms);
   static constexpr const char* alive_key = "alive";
-  // The keys of each family come in order, without those of messages_family; those of segments may
-  // come on a thread of their own. False: the value is damaged or of another version.
+  // The keys of each family come in order; of messages_family, only the heads of pages. Those of
+  // segments may come on a thread of their own. False: the value is damaged or of another version.
   bool load(const change& c);
   void verify_expiries(int64_t broker_ms) { segments_.verify_expiries(broker_ms); }
   // Everything has been loaded.
@@ -62,16 +67,27 @@ class ledger {
   void note_time(int64_t wall_ms, int64_t broker_ms);
   // Before take().
   void note_arrival(int64_t wall_ms) { arrivals_.note(segments_.next_number(), wall_ms); }
-  int64_t arrival_ms(uint64_t number) const { return arrivals_.of(number); }
+  int64_t arrival_ms(uint64_t number) const {
+    return arrivals_.of(core::is_in_log(number) ? number : pages_.order_of(number));
+  }
   // The files were repaired while the node ran.
   void note_repair();
   batch next();
+  // The next batch has changes, even without a request.
+  bool has_work() const { return pages_.has_work() || !discards_.empty(); }
 
   const store::segments& segments() const { return segments_; }
-  void set_disk_bytes_max(uint64_t bytes) { segments_.set_disk_bytes_max(bytes); }
+  const store::pages& pages() const { return pages_; }
+  void set_disk_bytes_max(uint64_t bytes) {
+    segments_.set_disk_bytes_max(bytes - std::min(bytes, pages_.bytes()));
+  }
+  void publish(session_store::numbers& to) const;
 
  private:
   stored_session& session_of(uint64_t queue);  // of loaded_
+  void list_messages(bool reads_shared);
+  void finish(uint64_t queue, uint64_t number, uint32_t share);
+  void discard_some();
   void apply_checkpoint();
   void read_messages_in_flight();
   void set_will_deadlines();
@@ -79,6 +95,10 @@ class ledger {
   const int64_t clock_ms_;
   const segments::reader read_;
   store::segments segments_;
+  store::pages pages_;
+  std::deque<std::pair<uint64_t, std::vector<core::long_queue::name>>> discards_;  // by queue
+  std::vector<uint64_t> ended_now_;  // queues whose heads were removed since the last batch
+  uint32_t format_ = 0;              // on the disk
   exchange_table exchanges_;
   arrival_times arrivals_;
   bool needs_sync_ = false, needs_new_bound_ = false;  // the next batch

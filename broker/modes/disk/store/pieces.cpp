@@ -1,5 +1,7 @@
 #include "broker/modes/disk/store/pieces.hpp"
 
+#include <algorithm>
+#include <numeric>
 #include <utility>
 
 #include "broker/routing/store/records.hpp"
@@ -54,18 +56,21 @@ void piece_writer::end() {
 
 std::vector<mqtt::message_ptr> read_messages(const std::vector<uint64_t>& numbers, int64_t clock_ms,
                                              const find_piece& find) {
-  std::vector<mqtt::message_ptr> found;
-  found.reserve(numbers.size());
+  std::vector<size_t> rising(numbers.size());
+  std::iota(rising.begin(), rising.end(), 0);
+  if (!std::ranges::is_sorted(numbers))
+    std::ranges::sort(rising, {}, [&](size_t i) { return numbers[i]; });
+  std::vector<mqtt::message_ptr> found(numbers.size());
   piece last;
-  for (const uint64_t number : numbers) {
-    mqtt::message_ptr m;
+  for (const size_t i : rising) {
+    const uint64_t number = numbers[i];
+    mqtt::message_ptr& m = found[i];
     if (number >= last.first) m = find_in(last, number, clock_ms);
     if (!m) {
       last = find(number);
       m = find_in(last, number, clock_ms);
     }
     if (m) m->set_number(number);
-    found.push_back(std::move(m));
   }
   return found;
 }

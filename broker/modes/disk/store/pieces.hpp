@@ -47,7 +47,7 @@ struct piece {
 };
 using find_piece = std::function<piece(uint64_t number)>;
 
-// In the order of `numbers`; quick when they rise. Null: the message is not there, or damaged.
+// In the order of `numbers`. Null: the message is not there, or damaged.
 std::vector<mqtt::message_ptr> read_messages(const std::vector<uint64_t>& numbers, int64_t clock_ms,
                                              const find_piece& find);
 

@@ -11,8 +11,7 @@ namespace dunlin::store {
 namespace {
 
 constexpr uint8_t segment_version = 2;
-// What a segment and a receiver cost apart from their messages.
-constexpr uint64_t segment_bytes = 256, receiver_bytes = 24;
+constexpr uint64_t segment_bytes = 256;  // what one costs apart from its messages
 
 std::string segment_key(uint64_t number) {
   std::string key;
@@ -45,7 +44,8 @@ void segments::add(std::vector<entry>&& all) {
   taken_ += all.size();
   const uint64_t first = next_number_;
   for (const entry& e : all)
-    if (e.what.msg->number() < first) e.what.msg->set_number(next_number_++);
+    if (e.what.msg->number() < first || !core::is_in_log(e.what.msg->number()))
+      e.what.msg->set_number(next_number_++);
   const auto before = [](const entry& a, const entry& b) {
     return std::tuple(a.what.msg->number(), a.queue, a.what.share) <
            std::tuple(b.what.msg->number(), b.queue, b.what.share);
@@ -73,12 +73,23 @@ segments::segment* segments::segment_of(uint64_t number) {
   return after == on_disk_.begin() ? nullptr : &*std::prev(after);
 }
 
-bool segments::finish(segment& g, const finished_entry& e) {
+segments::message* segments::find(segment& g, uint64_t number) {
   const auto m = std::partition_point(g.messages.begin(), g.messages.end(), [&](const message& i) {
-    return g.number + i.offset < e.number;
+    return g.number + i.offset < number;
   });
-  if (m == g.messages.end() || g.number + m->offset != e.number || m->waiting == 0) return false;
-  const auto index = static_cast<size_t>(m - g.messages.begin());
+  return m == g.messages.end() || g.number + m->offset != number ? nullptr : &*m;
+}
+
+uint32_t segments::receivers(uint64_t number) {
+  segment* g = segment_of(number);
+  const message* m = g ? find(*g, number) : nullptr;
+  return m ? m->waiting : 0;
+}
+
+bool segments::finish(segment& g, const finished_entry& e) {
+  message* m = find(g, e.number);
+  if (!m || m->waiting == 0) return false;
+  const auto index = static_cast<size_t>(m - g.messages.data());
   const auto end = g.receivers.begin() + g.receivers_end(index);
   const auto place = std::pair(e.queue, e.share);
   const auto r = std::partition_point(g.receivers.begin() + m->first, end, [&](const receiver& i) {

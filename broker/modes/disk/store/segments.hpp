@@ -32,6 +32,7 @@ class segments {
   static constexpr uint64_t waste_bytes_max = 64 << 20;
   // So much at a time, because all that is published meanwhile waits for it.
   static constexpr uint64_t rewritten_at_once = 4 << 20;
+  static constexpr uint64_t receiver_bytes = 24;  // what one costs apart from its message
 
   // Reads messages that the disk has, as read_messages() does.
   using reader =
@@ -73,6 +74,9 @@ class segments {
   // Whether the next write() frees space, even without new requests.
   bool is_rewriting() const { return rewrite_from_ < rewrite_to_; }
 
+  // How many wait for the message with this number.
+  uint32_t receivers(uint64_t number);
+  uint64_t take_number() { return next_number_++; }  // for a message that is not in a segment
   uint64_t next_number() const { return next_number_; }
   // Entries: all that came, those that were written, and those that wait.
   uint64_t taken() const { return taken_; }
@@ -124,6 +128,7 @@ class segments {
   };
 
   segment* segment_of(uint64_t number);
+  static message* find(segment& g, uint64_t number);
   bool finish(segment& g, const finished_entry& e);
   void add_message(segment& g, uint64_t number, uint32_t bytes, uint32_t expires_s,
                    mqtt::message_ptr content);

@@ -11,6 +11,7 @@
 namespace dunlin::core {
 namespace {
 
+using ranges = std::vector<long_queue::range>;
 using names = std::vector<long_queue::name>;
 
 mqtt::message_ptr message(int n) {
@@ -22,14 +23,13 @@ TEST(LongQueue, IgnoresTheAnswersThatWereDueWhenItErased) {
   for (int n = 1; n <= 3; ++n) q.add(delivery{.msg = message(n), .qos = 1, .stored = true});
   ASSERT_EQ(q.to_let_go(1).size(), 3u);
   EXPECT_EQ(q.erase_recent_if([](const delivery& d) { return d.msg->payload() == "2"; }),
-            std::vector<size_t>{1});
+            ranges{{1}});
   q.let_go({1, 2, 3}, 0);
   ASSERT_EQ(q.to_let_go(1).size(), 2u);
   q.let_go({1, 3}, 0);
 
   ASSERT_EQ(q.to_read(2).size(), 2u);
-  EXPECT_EQ(q.erase_stored_if([](long_queue::name n) { return n.number == 1; }),
-            std::vector<size_t>{0});
+  EXPECT_EQ(q.erase_stored_if([](long_queue::name n) { return n.number == 1; }), ranges{{0}});
   names lost;
   EXPECT_TRUE(q.take_read({message(1), message(3)}, lost).empty());
   EXPECT_EQ(q.to_read(2), std::vector<uint64_t>{3});
@@ -48,7 +48,7 @@ TEST(LongQueue, MovesTheMessagesOfOneSharedSubscription) {
   add(2, 7);
   EXPECT_EQ(q.shares(), (std::vector<uint32_t>{7, 9}));
   EXPECT_EQ(q.of_share(7).messages, 2u);
-  EXPECT_EQ(q.move_share(7, moved), (std::vector<size_t>{0, 3}));
+  EXPECT_EQ(q.move_share(7, moved), (ranges{{0}, {3}}));
   EXPECT_EQ(q.shares(), std::vector<uint32_t>{9});
   EXPECT_EQ(q.drop_oldest(), (long_queue::name{1, 0}));
   EXPECT_EQ(q.drop_oldest(), (long_queue::name{1, 9}));
@@ -70,7 +70,7 @@ TEST(LongQueue, SweepsInStepsAndNotDuringARead) {
   sweep_step step{.now_ms = 5000, .removals_left = 2};
   const auto gone = q.sweep(step, 0);
   EXPECT_EQ(gone.names, (names{{4}, {2}}));
-  EXPECT_EQ(gone.places, (std::vector<size_t>{3, 1}));
+  EXPECT_EQ(gone.places, (ranges{{3}, {1}}));
   EXPECT_EQ(step.next_ms, 9000u);
   EXPECT_EQ(q.bytes(), 40u);
 

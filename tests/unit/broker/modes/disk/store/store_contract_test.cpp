@@ -6,6 +6,7 @@
 #include <array>
 #include <atomic>
 #include <chrono>
+#include <functional>
 #include <future>
 #include <map>
 #include <memory>
@@ -18,6 +19,7 @@
 #include "broker/modes/disk/store/disk_store.hpp"
 #include "broker/modes/disk/store/inspection.hpp"
 #include "broker/routing/store/records.hpp"
+#include "storage/data_format.hpp"
 #include "tests/fakes/fake_store.hpp"
 #include "tests/fakes/random.hpp"
 #include "tests/unit/rules/faulty_env.hpp"
@@ -280,6 +282,85 @@ TEST(StoreContract, WhatWasKeptDuringAFaultIsWrittenWithoutAnotherRequest) {
   env.free_disk();
   while (s->count().refuses) std::this_thread::sleep_for(std::chrono::milliseconds(5));
   EXPECT_EQ(inspection::of(dir / "sessions").value()->sessions().size(), 2u);
+}
+
+bool write_and_wait(node_store& s, request r) {
+  std::promise<bool> stored;
+  s.write(std::move(r), [&](bool ok) { stored.set_value(ok); });
+  return stored.get_future().get();
+}
+
+// Two queues get the same messages, and move them into pages at once. False: it was refused.
+bool add_paged(node_store& s, const std::array<uint64_t, 2>& queues, size_t first, size_t count) {
+  request r;
+  for (size_t n = first; n < first + count; ++n) {
+    const auto m = mqtt::message::make({.topic = "t", .payload = std::to_string(n), .qos = 1});
+    for (const uint64_t queue : queues) r.add.push_back({queue, {.msg = m, .qos = 1}});
+  }
+  const std::vector<entry> all = r.add;
+  if (!write_and_wait(s, std::move(r))) return false;
+  for (const uint64_t queue : queues) {
+    const auto pages = std::make_shared<page_request>();
+    pages->appends.push_back({s.new_queue()});
+    for (const entry& e : all)
+      if (e.queue == queue)
+        pages->appends[0].entries.push_back(
+            {.number = e.what.msg->number(), .bytes = 60, .qos = 1});
+    s.write({.queue = queue, .pages = pages});
+  }
+  return true;
+}
+
+// The disk stops while pages are being written. A full disk may also come back.
+void check_pages(medium& m, const rules::temp_dir& dir, const std::function<void()>& revive) {
+  fakes::seeded_random random;
+  SCOPED_TRACE(random.name());
+  std::array<uint64_t, 2> queues{};
+  size_t count = 0;
+  for (int round = 0; round < 6; ++round) {
+    auto s = m.start();
+    for (uint64_t& queue : queues) {
+      if (round > 0) break;
+      queue = s->new_queue();
+      ASSERT_TRUE(write_and_wait(*s, {.changes = {put_head(queue, {"c", ""})}}));
+    }
+    const auto add_some = [&] {
+      for (size_t n = 2 + random.below(5); n > 0; --n, count += 100)
+        ASSERT_TRUE(add_paged(*s, queues, count, 100));
+    };
+    add_some();
+    m.cut(*s);
+    if (revive && round % 3 == 1) {
+      EXPECT_FALSE(write_and_wait(*s, {.changes = {put_head(queues[0], {"c", ""})}}));
+      revive();
+      while (!write_and_wait(*s, {})) std::this_thread::sleep_for(std::chrono::milliseconds(20));
+      add_some();
+    }
+    s.reset();
+    EXPECT_GT(m.start()->count().paged, 0u);
+    EXPECT_TRUE(storage::has_paged_format(dir.path()));
+    const auto seen = inspection::of(dir / "sessions").value();
+    ASSERT_EQ(seen->sessions().size(), 2u);
+    for (const stored_session& one : seen->sessions()) {
+      size_t next = 0;
+      seen->for_each_message(one, [&](const core::delivery& d) {
+        ASSERT_TRUE(d.msg);
+        ASSERT_EQ(d.msg->payload(), std::to_string(next++));
+      });
+      ASSERT_EQ(next, count);
+    }
+  }
+}
+
+TEST(StorePages, OutliveAFullDisk) {
+  real_disk m;
+  check_pages(m, m.dir, [&] { m.env.free_disk(); });
+}
+
+TEST(StorePages, OutliveAPowerCut) {
+  fakes::seeded_random random;
+  cut_disk m(random, proto::Store::ALWAYS);
+  check_pages(m, m.dir, {});
 }
 
 TEST(StoreMemory, RecordsCountWhileTheyWaitForTheDisk) {
