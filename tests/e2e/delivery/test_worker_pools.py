@@ -59,7 +59,7 @@ class Pool:
 def test_the_guide(deploy, tmp_path):
     config, scaler = map(yaml.safe_load, re.findall(r"^```yaml\n(.*?)^```", GUIDE, re.M | re.S))
     query = scaler["spec"]["triggers"][0]["metadata"]["query"]
-    terms = re.findall(r'(\w+)\{share="(\w+)"}', query)
+    terms = re.findall(r'(\w+)\{[^}]*share="(\w+)"}', query)
     near, far = deploy.pair(merge(config, {"limits": {"will_grace_s": 1}}))
 
     def trigger():
