@@ -302,7 +302,12 @@ void segments::rewrite(const lives& l, std::vector<change>& out) {
     append_waiting(merged, *end, l);
     remove(*end, out);
   }
-  // A segment that the disk does not give back stays as it is.
+  // A segment that the disk does not give back stays as it is. What has finished in it needs new
+  // names, because the segments behind it lose theirs.
+  for (size_t i = 0; end == begin && i < begin->messages.size(); ++i)
+    for (uint32_t at = begin->messages[i].first; at < begin->receivers_end(i); ++at)
+      if (const receiver& r = begin->receivers[at]; !(r.flags & waits))
+        named_.push_back({begin->number + begin->messages[i].offset, r.queue, r.share});
   rewrite_from_ = end == on_disk_.end() ? rewrite_to_ : end->number + (end == begin);
   const auto at = on_disk_.erase(begin, end);
   if (merged.waiting == 0) return;
