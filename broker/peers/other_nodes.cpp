@@ -248,6 +248,11 @@ void other_nodes::ask(const std::string& address, bool is_seed) {
                                     const proto::Hello&) {
           --asking_;
           if (cluster::is_early(theirs)) return note_early_stage(address, theirs, is_seed);
+          if (!theirs.has_node() && roster_.has_only_expelled(address)) {  // it hangs
+            if (is_seed) absent_.insert(address);
+            refusals_.erase(address);
+            return;
+          }
           // A proxy without a node behind it. A node with TLS would wait for this one to speak.
           if (!theirs.has_node() && !options_.config.has_tls() && c->has_hung_up_at_once()) {
             refusals_[address] = {now_ms() + find_every_ms, no_greeting};

@@ -42,6 +42,16 @@ std::vector<roster::row> roster::registered() const {
   return all;
 }
 
+bool roster::has_only_expelled(const std::string& address) const {
+  bool is_known = false;
+  for (const auto& [process, e] : entries_) {
+    if (e.last.address != address) continue;
+    if (!e.last.expelled) return false;
+    is_known = true;
+  }
+  return is_known;
+}
+
 std::vector<roster::row> roster::established(uint64_t now_ms) const {
   constexpr uint64_t links_within_ms = 10'000, beats_within_ms = 3'000;
   std::vector<row> all;

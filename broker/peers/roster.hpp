@@ -33,6 +33,8 @@ class roster {
   bool confirms(const proto::Hello& h) const;
   std::optional<int64_t> beat_of(const std::string& process) const;
   std::vector<row> registered() const;  // not expelled
+  // Whether nodes have registered this address, and all of them were expelled.
+  bool has_only_expelled(const std::string& address) const;
   // The nodes that still beat, and have been here long enough to have linked with all others.
   std::vector<row> established(uint64_t now_ms) const;
 

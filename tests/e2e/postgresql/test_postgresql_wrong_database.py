@@ -1,6 +1,7 @@
 """A starting node joins the nodes that serve, or becomes ready when no seed says otherwise."""
 
 import os
+import signal
 import socketserver
 import threading
 
@@ -143,6 +144,17 @@ def test_a_seed_without_a_lease_tells_its_database_from_a_copy(database, pods, m
     # As after a failover to a server that only the new node's URL names.
     (new,) = pods.start(2)
     assert [node["name"] for node in get(new, "cluster")["others"]] == ["pod1"]
+    if cut_off.running():
+        cut_off.kill9()  # it would exit with an error when it hears of its expulsion
+
+
+def test_a_seed_that_hangs_holds_up_a_restart_only_until_it_is_expelled(pods):
+    (hung,) = pods.start(0)
+    hung.process.send_signal(signal.SIGSTOP)
+    try:
+        pods.start(1)
+    finally:
+        hung.kill9()
 
 
 def test_a_node_waits_for_the_end_of_a_logical_move(make_postgresql, make_node, tmp_path):

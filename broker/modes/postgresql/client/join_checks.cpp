@@ -69,6 +69,7 @@ absl::StatusOr<database_use> read_database_use(connection& c, const cluster_iden
 absl::Status check_not_subscribed(connection& c) {
   const auto found = c.execute(
       "SELECT 1 FROM pg_subscription_rel r JOIN pg_class c ON c.oid = r.srrelid "
+      "JOIN pg_subscription s ON s.oid = r.srsubid AND s.subenabled "
       "WHERE c.relnamespace = to_regnamespace('dunlin') LIMIT 1");
   if (!found.ok() || found->empty()) return found.status();
   return absl::UnavailableError(
