@@ -16,13 +16,21 @@
 
 namespace dunlin {
 
+struct roster_row {
+  std::string process = {}, name = {}, address = {};
+  int64_t beat = 0;
+  bool expelled = false;
+};
+
+struct roster_entry {
+  roster_row last;
+  uint64_t first_read_ms = 0;
+  std::optional<uint64_t> beat_seen_ms = {};
+};
+
 class roster {
  public:
-  struct row {
-    std::string process = {}, name = {}, address = {};
-    int64_t beat = 0;
-    bool expelled = false;
-  };
+  using row = roster_row;
 
   // All rows of the database.
   void read(const std::vector<row>& rows, uint64_t now_ms);
@@ -39,11 +47,8 @@ class roster {
   std::vector<row> established(uint64_t now_ms) const;
 
  private:
-  struct entry {
-    row last;
-    uint64_t first_read_ms = 0;
-    std::optional<uint64_t> beat_seen_ms = {};
-  };
+  using entry = roster_entry;
+
   absl::btree_map<std::string, entry> entries_;  // by process
   std::string own_process_;                      // empty until this node has joined
 };
