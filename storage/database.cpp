@@ -201,8 +201,9 @@ absl::StatusOr<bool> database::repair_if_damaged() {
 }
 
 rocksdb::Status database::open_files() {
-  if (auto s = room_to_open(options_.path); !s.ok()) return s;
   database_files f = files();
+  if (!room_to_open(options_.path).ok()) remove_unused_tables(f);
+  if (auto s = room_to_open(options_.path); !s.ok()) return s;
   const log_report found = examine(f, options_.accepted == accepted_loss::none);
   if (!found.status.ok()) return found.status;
   mark_ = std::make_shared<commit_mark>(options_.path);

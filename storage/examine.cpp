@@ -143,4 +143,18 @@ log_report examine(const database_files& f, bool every_block) {
   return s.ok() ? read_logs(f, tables.db) : log_report{s};
 }
 
+void remove_unused_tables(const database_files& f) {
+  const directory_lock lock(f);
+  open_database tables;
+  if (!lock.status().ok() || !open_tables(f, true, tables).ok() ||
+      !read_logs(f, tables.db).status.ok())
+    return;
+  std::vector<rocksdb::LiveFileMetaData> used;
+  tables.db->GetLiveFilesMetaData(&used);
+  auto unused = numbered_files(f.path, ".sst");
+  for (const rocksdb::LiveFileMetaData& table : used) unused.erase(table.file_number);
+  std::error_code ignored;
+  for (const auto& [number, file] : unused) std::filesystem::remove(file, ignored);
+}
+
 }  // namespace dunlin::storage

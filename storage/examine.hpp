@@ -1,4 +1,4 @@
-// Finds out whether a closed database is damaged, without changing a file. Private to storage/.
+// Finds out whether a closed database is damaged, before any file changes. Private to storage/.
 //
 // It must come before RocksDB opens the database for writing, which deletes every file that the
 // MANIFEST does not name and every log that it has read a part of.
@@ -73,5 +73,9 @@ log_report read_logs(const database_files& f, rocksdb::DB* tables,
 
 // OK for a new database. It reads the data blocks of tables only with `every_block`.
 log_report examine(const database_files& f, bool every_block);
+
+// Deletes what an interrupted compaction has left, as opening for writing would, but needs no free
+// space. Does nothing if the database is damaged or in use.
+void remove_unused_tables(const database_files& f);
 
 }  // namespace dunlin::storage

@@ -129,8 +129,9 @@ std::vector<std::string> objections(const loaded_config& c) {
 void note_run(const std::string& data_dir, const loaded_config& c) {
   const fs::path note = whole(fs::path(data_dir) / "closed");
   const closures closed = closed_by(c);
-  if (!storage::has_paged_format(data_dir))
-    write(whole(fs::path(data_dir) / "format"), storage::format_line);
+  // Only the store changes an existing one, which it may do at this moment.
+  const fs::path format = whole(fs::path(data_dir) / "format");
+  if (std::error_code ec; !fs::exists(format, ec) && !ec) write(format, storage::format_line);
   if (closed.empty() && read(note).empty() && !depends_on_working_directory(c)) return;
   write(note, to_text(c, closed));
   link_to(note, links_beside(config_of(c)));

@@ -137,14 +137,15 @@ long_queue::page_changes long_queue::take_opened(std::vector<std::vector<stored>
   return c;
 }
 
+// The lowest such page: after a restart, those of different shares may be in any order.
 uint64_t long_queue::page_to_filter(uint64_t after, size_t messages) {
+  uint64_t lowest = UINT64_MAX;
   for (size_t i = 0, at = 0; i < stored_.size() && at < messages; ++i) {
     const uint64_t number = stored_[i].number;
-    if (is_page(number) && page_of(number) > after)
-      return asked_pages_.emplace_back(page_of(number));
+    if (is_page(number) && page_of(number) > after) lowest = std::min(lowest, page_of(number));
     at += messages_of(number);
   }
-  return 0;
+  return lowest == UINT64_MAX ? 0 : asked_pages_.emplace_back(lowest);
 }
 
 long_queue::page_changes long_queue::take_filtered(const std::vector<stored>& entries,

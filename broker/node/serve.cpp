@@ -221,7 +221,8 @@ absl::Status service::open_store() {
   if (auto s = storage::check_volume(config_.node().data_dir()); !s.ok()) return s;
   auto disk = store::open_on_disk({.path = config_.node().data_dir() + "/sessions",
                                    .sync = config_.store(),
-                                   .is_single_node = !config_.has_cluster()});
+                                   .is_single_node = !config_.has_cluster(),
+                                   .inflight_max = config_.limits().inflight_max()});
   if (!disk.ok()) return disk.status();
   node_.guard().kept.exclude((*disk)->count().unindexed);
   node_.context().disk = std::move(*disk);

@@ -1,7 +1,9 @@
 """A node on the smallest volume that it supports, and on a smaller one."""
 
 import os
+import shutil
 import subprocess
+from pathlib import Path
 
 import pytest
 from kit.node import wait_until
@@ -64,6 +66,19 @@ def test_a_node_that_has_filled_it_starts_again(volume, make_node, topic):
     node.start()
     if topic == "retained":
         assert node.api.metrics()["dunlin_retained_messages", ()] >= count
+
+
+def test_an_interrupted_compaction_that_has_filled_it_prevents_no_start(volume, make_node):
+    data = Path(volume(64))
+    node = make_node({"node": {"data_dir": str(data)}})
+    d = device(node)
+    d.subscribe("t", 1)
+    d.disconnect()
+    assert Wire.open(node.port, "publisher", 5).publish_acked("t", b"kept") == 0
+    node.kill9()
+    node.start().kill9()  # now the message is in a table
+    (data / "sessions/000999.sst").write_bytes(bytes(shutil.disk_usage(data).free - 200_000))
+    assert device(node.start()).take().payload == b"kept"
 
 
 def test_a_smaller_volume_is_refused(volume, make_node):

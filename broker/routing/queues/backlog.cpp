@@ -164,6 +164,7 @@ void backlog::page_out(bool is_read) {
   constexpr size_t part_min = 32, read_soon = 2048;
   const index_size size = index_size_of(node_);
   if (size < index_size::over_budget && !(waiting_.has_had_pages() && node_.queues)) return;
+  if (node_.disk->count().refuses) return;  // pages are copies, which need room
   const size_t least = size == index_size::at_limit      ? 1
                        : size == index_size::over_budget ? part_min
                                                          : core::page_messages_max;

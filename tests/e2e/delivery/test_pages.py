@@ -223,6 +223,15 @@ def test_a_lost_subscription_leaves_no_message_in_a_page(deploy):
 
 
 @deployments(DISK)
+def test_a_reload_leaves_the_format_to_the_store(deploy):
+    node = deploy.single({})
+    (node.data_dir / "format").write_text("1 0.4.0\n")
+    assert reload(node)[0] == 200
+    node.stop()
+    assert (node.data_dir / "format").read_text() == "1 0.4.0\n"
+
+
+@deployments(DISK)
 def test_tools_and_backups_read_pages(deploy, tmp_path):
     node = with_paged_queue(deploy.single(SMALL))
     code, output, _ = dunlin(node, "store", "check", "--json")

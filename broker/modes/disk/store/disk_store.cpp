@@ -62,6 +62,7 @@ class disk_store final : public node_store {
       : path_(o.path),
         limits_(o.sync),
         is_single_node_(o.is_single_node),
+        inflight_max_(o.inflight_max),
         wall_ms_(o.wall_ms ? std::move(o.wall_ms) : wall_clock_ms),
         db_(files_at(std::move(o.path), std::move(o.sync), o.env)) {
     keeps_exchanges_ =
@@ -129,6 +130,7 @@ class disk_store final : public node_store {
   const std::string path_;
   const proto::Store limits_;
   const bool is_single_node_;
+  const uint32_t inflight_max_;
   const std::function<int64_t()> wall_ms_;
   storage::database db_;
   rocksdb::Status last_read_;     // of the ledger
@@ -162,7 +164,8 @@ absl::Status disk_store::load(family f) {
 absl::Status disk_store::start_ledger(bool was_repaired) {
   const bool was_restored = has_restore_mark(path_);
   ledger_->verify_expiries(broker_ms());
-  loaded_ = ledger_->start({keeps_exchanges_, was_repaired, was_restored, !is_single_node_});
+  loaded_ = ledger_->start(
+      {keeps_exchanges_, was_repaired, was_restored, !is_single_node_, inflight_max_});
   if (!last_read_.ok()) return db_.error("cannot be read", last_read_);
   has_repair_note_ = was_repaired;
   const bool is_written = (was_repaired || was_restored) && commit() && db_->SyncWAL().ok();
@@ -246,7 +249,7 @@ bool disk_store::remove_new(request& r) {
 // Deletes need some room, too, and so does the next start.
 void disk_store::look_at_room() {
   const bool has_room = db_.has_room();
-  if (clock::now() < room_at_ && has_room == has_room_) return;
+  if (clock::now() < room_at_ && has_room == has_room_ && !ledger_->pages().has_unwritten()) return;
   room_at_ = clock::now() + room_interval;
   std::error_code fault;
   const auto disk = std::filesystem::space(path_, fault);
@@ -254,6 +257,10 @@ void disk_store::look_at_room() {
   const uint64_t reserve = std::min<uint64_t>(limits_.reserve_bytes(), disk.capacity / 10);
   const uint64_t most = limits_.bytes_max() ? limits_.bytes_max() : disk.capacity / 2;
   ledger_->set_disk_bytes_max(most);
+  // Pages are copies, and RocksDB frees the originals late, by copying again. So they leave a
+  // second reserve, and take only a part of the rest at once.
+  const uint64_t spare = disk.available - std::min<uint64_t>(disk.available, 2 * reserve);
+  ledger_->set_room_for_pages(spare / 8);
   bytes_max_ = most;
   const uint64_t usable = count_.waiting_bytes + disk.available;
   space_max_ = std::clamp<uint64_t>(usable - std::min(usable, reserve), 1, most);

@@ -26,6 +26,7 @@ struct disk_options {
   rocksdb::Env* env = nullptr;            // tests: a file system with faults
   std::function<int64_t()> wall_ms = {};  // tests: another wall clock
   bool is_single_node = false;
+  uint32_t inflight_max = 65535;  // limits.inflight_max
 };
 
 // Reads everything, so it may take a while. Its destructor writes what is left.

@@ -69,6 +69,14 @@ void exchange_table::load(const change& c) {
   is_damaged_ |= !in.whole();
 }
 
+std::vector<uint64_t> exchange_table::sent_numbers(uint64_t queue) const {
+  std::vector<uint64_t> all;
+  for (auto i = entries_.lower_bound({queue, sequence_0});
+       i != entries_.end() && i->first.first == queue; ++i)
+    all.push_back(i->second.value);
+  return all;
+}
+
 // The first write replaces all records and the marker together, so a second crash loses nothing.
 std::vector<change> exchange_table::start(std::vector<stored_session>& all, uint64_t bound,
                                           const start_options& o) {

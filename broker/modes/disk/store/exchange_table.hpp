@@ -27,6 +27,7 @@ struct start_options {
   // All messages of shared subscriptions, which a cluster keeps in memory. Otherwise only the first
   // ones of groups that their session has left, whose topics have to confirm the group.
   bool reads_shared = false;
+  uint32_t inflight_max = 65535;  // a client may have got so many of its first messages
 };
 
 // If the exchanges of such a session are lost, its next CONNACK says that there is no session. The
@@ -43,6 +44,7 @@ class exchange_table {
   // -- when the node starts --
   // Takes its own records of the meta family, and ignores the others.
   void load(const change& c);
+  std::vector<uint64_t> sent_numbers(uint64_t queue) const;  // as loaded
   // Completes the `exchanges` of the sessions, apart from reading their messages. `bound`: the
   // ledger's, as loaded. Returns the new heads of the sessions whose exchanges are lost.
   std::vector<change> start(std::vector<stored_session>& all, uint64_t bound,

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <memory>
 #include <numeric>
+#include <optional>
 #include <utility>
 
 #include "broker/modes/disk/store/checkpoint.hpp"
@@ -95,6 +96,43 @@ class shared_to_read {
   absl::flat_hash_set<std::pair<uint32_t, uint32_t>> opened_;
 };
 
+// What a session may have sent before the start. Only pages with such messages have to stay open.
+class sent_messages {
+ public:
+  sent_messages(const stored_session& s, const exchange_table& exchanges, const start_options& o)
+      : queue_(s.queue),
+        numbers_(exchanges.sent_numbers(s.queue)),
+        unnamed_(s.stopped_in_order ? 0 : o.inflight_max) {
+    if (s.exchanges) {
+      for (const checkpoint::item& i : s.exchanges->items) numbers_.push_back(i.number);
+      if (s.exchanges->maybe_sent > 0) unnamed_ = s.exchanges->maybe_sent;
+    }
+    std::erase_if(numbers_, core::is_in_log);
+    std::ranges::sort(numbers_);
+    if (unnamed_ > 0) unnamed_ += numbers_.size();  // they follow the named ones
+  }
+
+  uint64_t queue() const { return queue_; }
+  // For each page of the queue, in order.
+  bool are_in(const pages::listed& p, const pages& all) {
+    if (!p.is_open) return false;
+    if (unnamed_ > 0) {
+      unnamed_ -= std::min(unnamed_, core::messages_of(p.what.number));
+      return true;
+    }
+    const auto is_named = [this](const core::long_queue::stored& s) {
+      return std::ranges::binary_search(numbers_, s.number);
+    };
+    return !numbers_.empty() &&
+           std::ranges::any_of(all.entries(core::page_of(p.what.number)), is_named);
+  }
+
+ private:
+  uint64_t queue_;
+  std::vector<uint64_t> numbers_;  // that a checkpoint or an exchange names
+  uint64_t unnamed_;               // of the first messages that are left
+};
+
 // Calls f(queue, place, entry) for the entries of the log and of `paged`, in each queue's order.
 template <class F>
 void merge_entries(const segments& log, const std::vector<pages::listed>& paged,
@@ -166,8 +204,8 @@ std::vector<stored_session> ledger::start(const start_options& o) {
   std::erase_if(loaded_, [](const stored_session& s) { return s.head.client_id.empty(); });
   live_.reserve(loaded_.size());
   for (const stored_session& s : loaded_) live_.insert(s.queue);
-  list_messages(o.reads_shared);
   apply_checkpoint();
+  list_messages(o);
   take({.changes = exchanges_.start(loaded_, bound_, o)});
   needs_new_bound_ = o.was_repaired || o.was_restored;
   needs_sync_ = needs_new_bound_ || !changes_.empty();
@@ -176,14 +214,18 @@ std::vector<stored_session> ledger::start(const start_options& o) {
   return std::exchange(loaded_, {});
 }
 
-void ledger::list_messages(bool reads_shared) {
+void ledger::list_messages(const start_options& o) {
   using stored = core::long_queue::stored;
   const places place_of(loaded_);
-  shared_to_read wants(loaded_, reads_shared);
+  shared_to_read wants(loaded_, o.reads_shared);
   std::vector<store::pages::listed> paged;
+  std::optional<sent_messages> sent;
   for (store::pages::listed& p :
        pages_.start([this](uint64_t queue) { return live_.contains(queue); })) {
-    if (!wants.needs(place_of(p.queue), p.what.share()) && !p.is_open) {
+    const uint32_t place = place_of(p.queue);
+    if (!sent || sent->queue() != p.queue) sent.emplace(loaded_[place], exchanges_, o);
+    if (const bool has_sent = sent->are_in(p, pages_);
+        !wants.needs(place, p.what.share()) && !has_sent) {
       paged.push_back(std::move(p));
       continue;
     }

@@ -81,11 +81,12 @@ class ledger {
   void set_disk_bytes_max(uint64_t bytes) {
     segments_.set_disk_bytes_max(bytes - std::min(bytes, pages_.bytes()));
   }
+  void set_room_for_pages(uint64_t bytes) { pages_.set_room(bytes); }
   void publish(session_store::numbers& to) const;
 
  private:
   stored_session& session_of(uint64_t queue);  // of loaded_
-  void list_messages(bool reads_shared);
+  void list_messages(const start_options& o);
   void finish(uint64_t queue, uint64_t number, uint32_t share);
   void discard_some();
   void apply_checkpoint();

@@ -27,6 +27,8 @@ std::string page_part_key(uint64_t page, size_t part) {
 
 std::string piece_users_key(uint64_t piece) { return page_key("\xffu", piece); }
 
+std::string finished_pages_key(uint64_t list) { return page_key("\xffx", list); }
+
 void page_head::finish(uint32_t place) {
   if (finished.size() <= place / 8) finished.resize(place / 8 + 1);
   finished[place / 8] = static_cast<char>(finished[place / 8] | 1 << place % 8);

@@ -15,6 +15,7 @@ inline constexpr std::string_view page_heads_prefix = "\xffh", page_total_key = 
 std::string page_head_key(uint64_t page);
 std::string page_part_key(uint64_t page, size_t part);
 std::string piece_users_key(uint64_t piece);
+std::string finished_pages_key(uint64_t list);
 
 struct page_head {
   uint64_t queue = 0;

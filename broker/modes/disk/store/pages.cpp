@@ -1,5 +1,7 @@
 #include "broker/modes/disk/store/pages.hpp"
 
+#include <absl/container/flat_hash_set.h>
+
 #include <algorithm>
 #include <memory>
 #include <tuple>
@@ -43,12 +45,19 @@ bool pages::load(std::string_view key, std::string_view value) {
 // a lower number than the page before it, which must still come first.
 std::vector<pages::listed> pages::start(const segments::lives& l) {
   std::vector<listed> all = std::exchange(loaded_, {});
+  absl::flat_hash_set<uint64_t> finished;
+  for (std::string list; !(list = record(finished_pages_key(finished_lists_))).empty();
+       ++finished_lists_)
+    for (byte_reader in{list}; !in.rest().empty() && in.whole();)
+      finished.insert(in.number<uint64_t>());
   if (count_ == 0) return all;
   const std::string total = record(std::string(page_total_key));
   piece_bytes_ = byte_reader{total}.number<uint64_t>();
   std::erase_if(all, [&](const listed& p) {
-    if (!l(p.queue)) to_delete_.push_back(core::page_of(p.what.number));
-    return !l(p.queue);
+    const uint64_t page = core::page_of(p.what.number);
+    const bool goes = !l(p.queue) || finished.contains(page);
+    if (goes) to_delete_.push_back(page);
+    return goes;
   });
   absl::flat_hash_map<std::pair<uint64_t, uint32_t>, uint64_t> lowest;  // by queue and share
   for (auto p = all.rbegin(); p != all.rend(); ++p) {
@@ -120,7 +129,10 @@ void pages::forget_open(const open_key& key) {
 }
 
 void pages::finish(uint64_t queue, uint64_t number, uint32_t share) {
-  if (core::is_page(number)) return to_delete_.push_back(core::page_of(number));
+  if (core::is_page(number)) {
+    finished_pages_.push_back(core::page_of(number));
+    return to_delete_.push_back(core::page_of(number));
+  }
   for (auto i = open_.lower_bound({queue, 0}); i != open_.end() && i->first.first == queue; ++i) {
     page_head& h = i->second.head;
     const open_entry* e = h.share == share ? i->second.find(number) : nullptr;
@@ -258,15 +270,53 @@ bool pages::append(uint64_t queue, const core::long_queue::page_part& part, segm
   return true;
 }
 
+// Returns how many parts the openings await. Those of a queue keep their order, on which a restart
+// relies.
+size_t pages::put_awaited_first() {
+  absl::flat_hash_set<uint64_t> awaited, queues;
+  for (const opening& o : to_open_)
+    for (const uint64_t page : o.pages)
+      if (unwritten_.contains(page)) awaited.insert(page);
+  if (awaited.empty()) return 0;
+  decltype(to_append_) first, others;
+  for (; !to_append_.empty(); to_append_.pop_back()) {
+    const auto& [queue, part] = to_append_.back();
+    if (awaited.contains(part.page)) queues.insert(queue);
+    (queues.contains(queue) ? first : others).push_front(std::move(to_append_.back()));
+  }
+  to_append_ = std::move(others);
+  to_append_.insert(to_append_.begin(), std::make_move_iterator(first.begin()),
+                    std::make_move_iterator(first.end()));
+  return first.size();
+}
+
+// What is on its way to a finished page needs no copy, and ends in the log.
+void pages::cancel_appends(segments& log) {
+  bool has_any = false;
+  for (const uint64_t page : finished_pages_) has_any |= unwritten_.erase(page) > 0;
+  if (!has_any) return;
+  std::erase_if(to_append_, [&](const auto& append) {
+    const auto& [queue, part] = append;
+    if (unwritten_.contains(part.page)) return false;
+    for (const stored& s : part.entries) log.finish(queue, s.number, part.share);
+    return true;
+  });
+}
+
 // It moves more than has come since the last write. So publishers cannot outrun it: they wait for
 // longer writes.
 void pages::append_some(segments& log, std::vector<change>& out) {
   constexpr uint64_t entries_min = 8192, copied_bytes_max = 32 << 20;
   const uint64_t entries_max = entries_min + 2 * (log.taken() - log_taken_);
   const uint64_t bytes_end = piece_bytes_ + copied_bytes_max;
+  size_t awaited = room_bytes_ < copied_bytes_max ? put_awaited_first() : 0;
   for (uint64_t n = 0; !to_append_.empty() && n < entries_max && piece_bytes_ < bytes_end;) {
     const auto& [queue, part] = to_append_.front();
+    if (room_bytes_ == 0 && awaited == 0) break;
+    const uint64_t bytes_before = bytes();
     if (!append(queue, part, log, out)) return;
+    room_bytes_ -= std::min(room_bytes_, bytes() - bytes_before);
+    if (awaited > 0) --awaited;
     n += part.entries.size();
     if (--unwritten_[part.page] == 0) unwritten_.erase(part.page);
     to_append_.pop_front();
@@ -308,30 +358,40 @@ void pages::remove(uint64_t page, std::vector<change>& out) {
 }
 
 // In steps, because all that is published meanwhile waits.
+// A page whose queue still appends to it stays until that finishes it.
 void pages::remove_some(std::vector<change>& out) {
   constexpr size_t records_max = 512;
   const size_t records_end = records_.size() + records_max;
   for (size_t n = std::min(to_delete_.size(), records_max); n > 0; --n) {
-    const uint64_t page = to_delete_.front();
-    if (unwritten_.contains(page))
-      to_delete_.push_back(page);
-    else
-      remove(page, out);
+    if (!unwritten_.contains(to_delete_.front())) remove(to_delete_.front(), out);
     if (disk_.has_failed()) return;
     to_delete_.pop_front();
     if (records_.size() >= records_end) return;
   }
 }
 
+// The requests that have finished them are answered before the last step.
+void pages::write_finished_pages() {
+  if (to_delete_.empty()) {
+    while (finished_lists_ > 0) records_[finished_pages_key(--finished_lists_)].clear();
+  } else if (!finished_pages_.empty()) {
+    std::string& list = records_[finished_pages_key(finished_lists_++)];
+    for (const uint64_t page : finished_pages_) put_number(list, page);
+  }
+  finished_pages_.clear();
+}
+
 void pages::write(segments& log, std::vector<change>& out, answers& to_call) {
   is_stalled_ = false;
-  if (has_work() || !changed_pages_.empty()) {
+  if (has_work() || !changed_pages_.empty() || finished_lists_ > 0) {
     const uint64_t bytes_before = piece_bytes_;
     write_open_pages();
+    cancel_appends(log);
     append_some(log, out);
     open_all(to_call);
     write_open_pages();
     remove_some(out);
+    write_finished_pages();
     is_stalled_ = disk_.has_failed();
     if (piece_bytes_ != bytes_before) {
       std::string& total = records_[std::string(page_total_key)];

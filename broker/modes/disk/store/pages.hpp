@@ -5,7 +5,8 @@
 // new numbers, and finishes them in the log. Queues share these pieces, which count their users.
 //
 // A queue opens a page before it reads the messages. The entries are then finished one by one, as
-// those of the log are, and a restart lists them. Nothing in a closed page has been sent.
+// those of the log are, and a restart lists them if some may have been sent. Nothing in a closed
+// page has been sent.
 //
 // All changes are absolute, so a write may be repeated. The keys are in messages_family, behind
 // those of all pieces:
@@ -13,6 +14,7 @@
 //   'p', page, part          the entries of a part, and the pieces that it uses
 //   'u', piece               how many parts use it, and its bytes
 //   't'                      the bytes of all pieces
+//   'x', list                finished pages that await their deletion; the lists count from 0
 #pragma once
 
 #include <absl/container/btree_map.h>
@@ -66,9 +68,14 @@ class pages {
   // `number`: of a whole page, or of a message in an open one.
   void finish(uint64_t queue, uint64_t number, uint32_t share);
   void end_queue(uint64_t queue);  // finishes its open pages
+  // Entries may take so many more bytes. Then they stay in the log, unless an opening awaits them.
+  void set_room(uint64_t bytes) { room_bytes_ = bytes; }
+  bool has_unwritten() const { return !to_append_.empty(); }
   // Adds one step of the work. `to_call`: when that has been written.
   void write(segments& log, std::vector<change>& out, answers& to_call);
-  bool has_work() const { return !to_append_.empty() || !to_open_.empty() || !to_delete_.empty(); }
+  bool has_work() const {
+    return (has_unwritten() && room_bytes_ > 0) || !to_open_.empty() || !to_delete_.empty();
+  }
   bool is_stalled() const { return is_stalled_; }  // a read of the last write() has failed
 
   bool empty() const { return count_ == 0; }
@@ -111,10 +118,13 @@ class pages {
               std::vector<change>& out);
   bool copy_messages(const std::vector<stored>& all, segments& log, std::vector<copy>& copies,
                      used_pieces& used, std::vector<change>& out);
+  size_t put_awaited_first();
+  void cancel_appends(segments& log);
   void append_some(segments& log, std::vector<change>& out);
   void open_all(answers& to_call);
   void remove(uint64_t page, std::vector<change>& out);
   void remove_some(std::vector<change>& out);
+  void write_finished_pages();
 
   const int64_t clock_ms_;
   const disk_reader disk_;
@@ -125,6 +135,9 @@ class pages {
   absl::flat_hash_map<uint64_t, uint32_t> unwritten_;  // how many of them each page has
   std::vector<opening> to_open_;
   std::deque<uint64_t> to_delete_;
+  std::vector<uint64_t> finished_pages_;  // since the last write()
+  uint64_t finished_lists_ = 0;           // on the disk
+  uint64_t room_bytes_ = UINT64_MAX;
   // The messages that have a copy and wait in the log for other queues, by their number there.
   absl::flat_hash_map<uint64_t, copy> copies_;
   size_t copies_kept_ = 0;                                 // by the last cleanup

@@ -36,6 +36,17 @@ TEST(LongQueue, IgnoresTheAnswersThatWereDueWhenItErased) {
   EXPECT_EQ(q.bytes(), message(3)->footprint());
 }
 
+TEST(LongQueue, OffersEachPageForFilteringWhateverTheirOrder) {
+  long_queue q;
+  for (const uint64_t page : {8, 5, 9, 6}) q.add(long_queue::stored{.number = page_name(page, 1)});
+  std::vector<uint64_t> filtered;
+  for (uint64_t page = 0; (page = q.page_to_filter(page, q.size())) != 0;) {
+    filtered.push_back(page);
+    q.take_filtered({{.number = paged_number(page)}}, [](size_t) { return true; });
+  }
+  EXPECT_EQ(filtered, (std::vector<uint64_t>{5, 6, 8, 9}));
+}
+
 TEST(LongQueue, MovesTheMessagesOfOneSharedSubscription) {
   long_queue q, moved;
   const auto add = [&q](int n, uint32_t share) {

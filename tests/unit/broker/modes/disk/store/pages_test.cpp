@@ -43,6 +43,8 @@ class paged_world {
     if (what < 79) return acknowledge(queue, q, random_.below(80));
     if (what < 80) return drop_oldest(queue, q);
     if (what < 81) return filter_page(queue, q);
+    if (what < 82)
+      return ledger_->set_room_for_pages(random_.one_in(2) ? random_.below(9000) : ~0u);
     if (what < 99) return write();
     if (random_.one_in(3)) return crash();
     if (random_.one_in(4)) return end_queue(queue);
@@ -123,7 +125,7 @@ class paged_world {
     ledger_.emplace(0, reader, 20'000);
     for (const auto& [key, value] : disk_)
       EXPECT_TRUE(!fake_store::is_loaded(key) || ledger_->load({key.first, key.second, value}));
-    return ledger_->start({.keeps_exchanges = true});
+    return ledger_->start({.keeps_exchanges = true, .inflight_max = random_.one_in(2) ? 0u : 200u});
   }
 
   void put(const ledger::batch& b) {
@@ -381,7 +383,8 @@ class paged_world {
   // Only from pages that the disk has, so that the model can tell which messages go.
   void drop_oldest(uint64_t queue, queue_model& q) {
     const uint64_t first = q.waiting.oldest().number;
-    if (!core::is_page(first) || failed_ || ledger_->has_work()) return;
+    if (!core::is_page(first) || failed_ || ledger_->has_work() || ledger_->pages().has_unwritten())
+      return;
     const auto entries = ledger_->pages().entries(core::page_of(first));
     const size_t left = core::messages_of(first);
     ASSERT_GE(entries.size(), left);
@@ -439,6 +442,108 @@ TEST(Pages, LoseAndRepeatNothingWhateverHappensToAWrite) {
   }
   EXPECT_GT(pages, 100u);
   EXPECT_GT(in_flight, 100u);
+}
+
+// One queue whose entries are all on their way into pages.
+class PagedQueue : public testing::Test {
+ protected:
+  void fill(size_t pages, size_t messages_each) {
+    start();
+    queue_ = ledger_->new_queue();
+    request r{.changes = {put_head(queue_, {.client_id = "c", .user_name = ""})}};
+    for (size_t i = 0; i < pages * messages_each; ++i) {
+      messages_.push_back(mqtt::message::make({.topic = "t", .payload = "x", .qos = 1}));
+      r.add.push_back({queue_, {.msg = messages_.back(), .qos = 1, .stored = true}});
+    }
+    ledger_->take(std::move(r));
+    write();
+    page_request paging;
+    for (size_t i = 0; i < messages_.size(); ++i) {
+      if (i % messages_each == 0)
+        paging.appends.push_back({pages_.emplace_back(ledger_->new_queue())});
+      paging.appends.back().entries.push_back(
+          {.number = messages_[i]->number(), .bytes = 100, .qos = 1});
+    }
+    send(std::move(paging));
+  }
+  std::vector<stored_session> start(const start_options& o = {}) {
+    ledger_.emplace(
+        0, disk_reader{[this](const auto& all) { return fakes::fake_store::read(disk_, all, 0); },
+                       [this](const auto& key) { return fakes::fake_store::record(disk_, key); }});
+    for (const auto& [key, value] : disk_)
+      EXPECT_TRUE(!fakes::fake_store::is_loaded(key) ||
+                  ledger_->load({key.first, key.second, value}));
+    return ledger_->start(o);
+  }
+  void write() {
+    ledger::batch b = ledger_->next();
+    fakes::fake_store::put(std::move(b.changes), disk_);
+    for (const auto& f : b.to_call) f();
+  }
+  void send(page_request r) {
+    ledger_->take({.queue = queue_, .pages = std::make_shared<page_request>(std::move(r))});
+  }
+  page_request::lists open(std::vector<uint64_t> pages) {
+    page_request::lists found;
+    send({.opens = std::move(pages), .done = [&](const auto& lists) { found = lists; }});
+    write();
+    return found;
+  }
+  void finish_pages() {
+    for (const uint64_t page : pages_)
+      ledger_->take({.changes = {remove_unread(queue_, core::page_name(page, 1), 0)}});
+    write();
+  }
+
+  fakes::fake_store::disk disk_;
+  std::optional<ledger> ledger_;
+  uint64_t queue_ = 0;
+  std::vector<mqtt::message_ptr> messages_;
+  std::vector<uint64_t> pages_;
+};
+
+TEST_F(PagedQueue, WithoutRoomCopiesOnlyWhatAnOpeningAwaits) {
+  fill(4, 10);
+  ledger_->set_room_for_pages(0);
+  write();
+  EXPECT_TRUE(ledger_->pages().empty());
+  EXPECT_FALSE(ledger_->has_work());
+  EXPECT_EQ(open({pages_[1]}).at(0).size(), 10u);
+  EXPECT_EQ(ledger_->pages().waiting(), 20u);
+  ledger_->set_room_for_pages(1);
+  write();
+  EXPECT_EQ(ledger_->pages().waiting(), 30u);
+  finish_pages();
+  EXPECT_TRUE(start().at(0).waiting.empty());
+}
+
+TEST_F(PagedQueue, FinishedPagesDoNotReturnIfTheNodeEndsBeforeTheirDeletion) {
+  fill(2000, 1);
+  write();
+  finish_pages();
+  ASSERT_TRUE(ledger_->has_work());
+  EXPECT_EQ(start().at(0).waiting.size(), 0u);
+  while (ledger_->has_work()) write();
+  for (const auto& [key, value] : disk_) EXPECT_NE(key.first, messages_family);
+}
+
+TEST_F(PagedQueue, AStartListsOnlyThePagesOfWhichSomethingMayHaveBeenSent) {
+  fill(4, 10);
+  const uint64_t sent = open(pages_).at(1).at(0).number;
+  start({.inflight_max = 5});
+  EXPECT_EQ(ledger_->pages().waiting_in_memory(), 10u);
+
+  checkpoint_writer out(0);
+  const auto msg = fakes::fake_store::read(disk_, {sent}, 0).at(0);
+  out.add(
+      queue_,
+      {.items = {
+           {{{.msg = msg, .qos = 1, .stored = true}, core::outgoing::stage::published, true}}}});
+  ledger_->take({.changes = out.take()});
+  write();
+  EXPECT_EQ(start().at(0).waiting.size(), 3 + 10u);
+  EXPECT_EQ(ledger_->pages().waiting_in_memory(), 10u);
+  EXPECT_EQ(ledger_->pages().waiting(), 40u);
 }
 
 }  // namespace
