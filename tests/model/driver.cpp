@@ -232,7 +232,10 @@ void driver::change_rights() {
   for (const right& r : all) lines.rights.push_back({r.filter, r.allows, r.publish, r.subscribe});
   const auto table =
       std::make_shared<access::role_table>(std::vector<access::role_lines>{std::move(lines)}, true);
-  nodes_[0].change_settings([&](settings& s) { s.roles = table; });
+  nodes_[0].change_settings([&](settings& s) {
+    s.roles = table;
+    s.purges_on_reload = true;  // the model deletes forbidden messages, as a revoked grant does
+  });
   check_rights(nodes_[0].dir());
   std::vector<actor*> connected;
   for (actor& a : actors_)
