@@ -29,7 +29,9 @@ size_t long_queue::extensible_page(uint32_t share, size_t kept) const {
   constexpr size_t searched_max = 16;
   const size_t none = stored_.size();
   size_t position = stored_messages_;
-  for (size_t i = none; i-- > 1 && none - i <= searched_max && is_page(stored_[i].number);) {
+  for (size_t back = 1; back < none && back <= searched_max; ++back) {
+    const size_t i = none - back;
+    if (!is_page(stored_[i].number)) break;
     position -= messages_of(stored_[i].number);
     if (position < kept) return none;
     if (stored_[i].share() != share) continue;

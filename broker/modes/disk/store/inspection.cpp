@@ -110,7 +110,8 @@ void copied_store::for_each_message(const stored_session& s,
   };
   for_each_entry(s, [&](const core::long_queue::stored& e) {
     numbers.push_back(entries.emplace_back(e).number);
-    if ((sum += {1, e.bytes}).reaches(read_at_once)) read_entries();
+    sum += {1, e.bytes};
+    if (sum.reaches(read_at_once)) read_entries();
   });
   read_entries();
 }

@@ -354,7 +354,8 @@ void pages::remove(uint64_t page, std::vector<change>& out) {
   records_[page_head_key(page)].clear();
   forget_open({h->queue, page});
   waiting_ -= std::min<uint64_t>(waiting_, h->waiting);
-  if (count_ > 0 && --count_ == 0) waiting_ = piece_bytes_ = 0;
+  if (count_ == 1) waiting_ = piece_bytes_ = 0;
+  if (count_ > 0) --count_;
 }
 
 // In steps, because all that is published meanwhile waits.

@@ -309,6 +309,7 @@ class paged_world {
       for (const core::delivery& d : front)
         if (core::is_in_log(d.msg->number())) next = std::max(next, d.msg->number() + 1);
       std::vector<uint64_t> numbers;
+      numbers.reserve(all.size());
       for (const auto& m : all) numbers.push_back(m->number());
       q.answers.emplace_back([&q, numbers, next] { q.waiting.let_go(numbers, 0, next); });
     });
