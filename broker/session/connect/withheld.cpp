@@ -8,6 +8,7 @@
 #include "base/wall_clock.hpp"
 #include "broker/mqtt/topic.hpp"
 #include "broker/session/client_host.hpp"
+#include "broker/session/connect/purge_log.hpp"
 #include "broker/session/session_queue.hpp"
 #include "broker/session/subscriptions.hpp"
 
@@ -26,9 +27,10 @@ std::optional<withheld_filter> withheld_filter::parse(std::string_view subscript
   if (!subscription.starts_with(withheld_prefix)) return std::nullopt;
   const std::string_view rest = subscription.substr(withheld_prefix.size());
   const size_t slash = rest.find('/');
+  if (slash == std::string_view::npos) return std::nullopt;
+  const std::string_view until = rest.substr(0, slash);
   int64_t until_ms = 0;
-  if (slash == std::string_view::npos ||
-      std::from_chars(rest.data(), rest.data() + slash, until_ms).ec != std::errc{})
+  if (std::from_chars(until.data(), until.data() + until.size(), until_ms).ec != std::errc{})
     return std::nullopt;
   return withheld_filter{std::string(subscription), std::string(rest.substr(slash + 1)), until_ms};
 }
@@ -46,7 +48,9 @@ void withhold(session_base& s, std::string_view filter) {
                                   std::string(filter);
   if (placeholder.size() > UINT16_MAX) return;  // no storage takes it
   add_subscription(s, core::filter_ptr(placeholder), {{.retain_handling = 2}, 0}, {});
-  log::warn("messages_withheld", {{"client_id", s.client_id()}, {"filter", filter}});
+  log::warn(
+      "messages_withheld",
+      {{"client_id", s.client_id()}, {"filter", filter}, {"queued", queue_length(s).messages}});
 }
 
 std::vector<withheld_filter> withheld_filters(session_base& s) {
@@ -74,14 +78,17 @@ void withheld_messages::take(const core::delivery& d) {
   if (d.qos == 0 || d.share != 0 || std::ranges::none_of(filters_, matches)) return;
   const node_context& n = session_.node();
   const uint64_t bytes = taken_bytes_ + d.msg->footprint();
-  if (taken_.size() >= n.limits().queue_messages_max() || bytes > n.guard.kept.queue_max(true))
+  if (taken_.size() >= n.limits().queue_messages_max() || bytes > n.guard.kept.queue_max(true)) {
+    if (lost_++ == 0) log::warn("withheld_messages_dropped", {{"client_id", session_.client_id()}});
     return;
+  }
   taken_.push_back(
       {.msg = d.msg, .subscription_ids = d.subscription_ids, .qos = d.qos, .retain = d.retain});
   taken_bytes_ = bytes;
 }
 
 void withheld_messages::return_to_queue(client_host& s) {
+  log_purge(s.client_id(), lost_);
   if (taken_.empty() || (s.hook() && s.hook()->append_to_queue(taken_))) return;
   for (core::delivery& d : taken_) d.exempt = true;  // the queue had room for them
   s.home().count().published.add(taken_.size());

@@ -53,6 +53,7 @@ class withheld_messages {
   const std::vector<withheld_filter> filters_;
   std::vector<core::delivery> taken_;
   uint64_t taken_bytes_ = 0;
+  uint64_t lost_ = 0;  // beyond the limits
 };
 
 // Ends the connection, so that the client connects and subscribes again. Its will waits for it.

@@ -319,6 +319,20 @@ def test_a_new_subscription_is_not_blocked_by_a_withheld_queue(deploy):
     assert received(c, p, "hall") == []
 
 
+def test_withheld_messages_beyond_the_limit_are_reported(deploy):
+    node = deploy.single({"access": permissions("#")})
+    c, p = phone(node, window=1), Wire.open(node.port, "p", 5)
+    c.subscribe("kept", 1)
+    c.subscribe("room", 1)
+    burst(p, numbered("room", 100_050))
+    lose_login(node, c, permissions("kept"))
+    c = phone(node)
+    assert received(c, p, "kept") == []
+    node.await_log("withheld_messages_dropped client_id=phone")
+    c.go_offline()
+    await_equal(lambda: purges(node), [50])
+
+
 def test_withheld_messages_do_not_fill_a_capped_queue(deploy):
     node = deploy.single({"access": permissions("#"), "limits": {"queue_messages_max": 100}})
     c, p = phone(node, window=1), Wire.open(node.port, "p", 5)
