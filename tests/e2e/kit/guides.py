@@ -18,6 +18,16 @@ def program(page, name):
     return found.group(1)
 
 
+def online_after(events):
+    """The clients that the presence program shows as online after these status events."""
+    shown = {}
+    names = {"__name__": "online", "print": lambda client, text, **_: shown.update({client: text})}
+    exec(program("backends.md", "online.py"), names)
+    for event in events:
+        names["track"](event)
+    return {client for client, text in shown.items() if text == "is online"}
+
+
 class Running(Process):
     """A program of a page, with the addresses of the test put in."""
 

@@ -121,6 +121,14 @@ def test_every_alert_has_a_runbook():
     assert alerts == set(runbooks)
 
 
+def test_the_guides_to_watching_name_only_metrics_and_alerts_that_exist():
+    pages = ("develop/no-data-loss.md", "operate/monitoring.md")
+    text = "".join((ROOT / "docs" / page).read_text() for page in pages)
+    alerts = re.findall(r"alert: (\w+)", (ROOT / "k8s/monitoring/alerts.yaml").read_text())
+    named = set(re.findall(r"`(dunlin_\w+|Dunlin\w+)`", text))
+    assert len(named) > 20 and named <= {*rows("metrics.md"), *alerts}
+
+
 def test_the_site_builds_and_its_search_index_has_the_usual_terms(tmp_path):
     done = run(ROOT / "tools/site.sh", "build", "--site-dir", tmp_path)
     assert done.returncode == 0, done.stdout + done.stderr

@@ -10,6 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from kit.certificates import Authority
 from kit.deployment import DISK, POSTGRESQL, deployments
+from kit.guides import online_after
 from kit.interrupted import (
     kill_before_response,
     kill_before_sync,
@@ -44,14 +45,7 @@ class Application:
         }
 
     def online(self):
-        """As the manual says: without duplicates, and by `sequence` where events have one."""
-        latest, online = {}, {}
-        for event in {e["id"]: e for e in self.hook.accepted if "eventType" in e}.values():
-            client = event["clientId"]
-            if "sequence" not in event or event["sequence"] > latest.get(client, 0):
-                latest[client] = event.get("sequence", 0)
-                online[client] = event["eventType"] == "connect"
-        return {client for client in online if online[client]}
+        return online_after(e for e in list(self.hook.accepted) if "eventType" in e)
 
     def send(self, node):
         self.sent.append(f"order {len(self.sent)}")
