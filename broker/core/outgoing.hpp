@@ -118,11 +118,7 @@ class outgoing {
   void disconnect() {
     connected_ = has_lent_id_ = false;
     extras_.reset();
-    resume();
   }
-  // Sends nothing from the queue until resume(), or until the connection ends.
-  void pause() { flight_bytes_ |= paused_bytes; }
-  void resume() { flight_bytes_ &= ~paused_bytes; }
   // Until the connection ends, messages that the gate denies are counted as refused and not sent.
   void set_gate(const delivery_gate* gate);  // null: none
   const client_limits& client() const { return client_; }
@@ -227,8 +223,6 @@ class outgoing {
     stage at = stage::published;
   };
   static constexpr uint32_t ids = 65'535;  // packet identifiers: 1 .. 65,535
-  // Added to flight_bytes_, which saves the path of a message a test.
-  static constexpr uint32_t paused_bytes = 1U << 31;
 
   // An acknowledged message takes no place in the window, even behind one that is not acknowledged.
   // That one blocks the others only when the packet identifiers have come round to its own.

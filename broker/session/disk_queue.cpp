@@ -28,7 +28,11 @@ store::node_store::queues* queues_of(session_base& s) {
 struct session_backlog : backlog {
   using backlog::backlog;
   std::vector<std::function<void()>> when_empty;
+  std::vector<std::shared_ptr<backlog>> returned;  // they precede it, the last one first
 };
+
+// The key of what a session has set aside, among the backlogs of its reactor.
+uint64_t aside_key(session_base& s) { return ~s.status().queue.load(); }
 
 backlog* find_backlog(session_base& s) {
   const auto* all = queues_of(s);
@@ -39,6 +43,16 @@ backlog* find_backlog(session_base& s) {
 
 std::vector<std::function<void()>>& when_empty(backlog* b) {
   return static_cast<session_backlog*>(b)->when_empty;
+}
+
+std::vector<std::shared_ptr<backlog>>& returned(backlog* b) {
+  return static_cast<session_backlog*>(b)->returned;
+}
+
+core::amount whole_length(backlog* b) {
+  core::amount sum = b->length();
+  for (const auto& part : returned(b)) sum += part->length();
+  return sum;
 }
 
 struct room {
@@ -79,6 +93,11 @@ bool has_queued(session_base& s, size_t messages) {
 
 }  // namespace
 
+core::amount length_on_disk(session_base& s) {
+  backlog* b = find_backlog(s);
+  return b ? whole_length(b) : core::amount{};
+}
+
 const core::long_queue& waiting_on_disk(session_base& s) {
   static const core::long_queue none;
   const backlog* b = find_backlog(s);
@@ -94,7 +113,17 @@ disk_queue::disk_queue(session_base& s, deliveries& d)
     : session_(s), deliveries_(d), rest_(find_backlog(s)) {}
 
 void disk_queue::peek(size_t most, const backlog::peeked& done) const {
-  rest_ ? rest_->peek(most, done) : done({});
+  rest_ ? front().peek(most, done) : done({});
+}
+
+backlog& disk_queue::front() const {
+  return returned(rest_).empty() ? *rest_ : *returned(rest_).back();
+}
+
+template <class F>
+void disk_queue::for_each_part(const F& f) {
+  for (const auto& part : returned(rest_)) f(*part);
+  f(*rest_);
 }
 
 void disk_queue::begin() {
@@ -102,8 +131,12 @@ void disk_queue::begin() {
   auto& made = (*queues_of(session_))[queue];
   made = std::make_shared<session_backlog>(session_.node(), queue);
   rest_ = made.get();
-  // The backlog ends before its session does.
-  rest_->attach(session_.home(), [&s = session_, &d = deliveries_](const backlog::answer& a) {
+  attach(*rest_);
+}
+
+// The backlog ends before its session does.
+void disk_queue::attach(backlog& b) {
+  b.attach(session_.home(), [&s = session_, &d = deliveries_](const backlog::answer& a) {
     const auto alive = caf::actor_cast<session_actor>(&s);
     disk_queue(s, d).take_answer(a);
   });
@@ -119,6 +152,7 @@ void disk_queue::end() {
 }
 
 void disk_queue::write() {
+  for (const auto& part : returned(rest_)) part->write();
   for (const core::long_queue::name& n : rest_->write())
     if (n.share)
       session_.node().share_drops.add(n.share, std::max<uint64_t>(core::messages_of(n.number), 1));
@@ -127,7 +161,8 @@ void disk_queue::write() {
 void disk_queue::end_if_empty() {
   if (!rest_) return;
   write();
-  if (rest_->waiting().empty()) end();
+  std::erase_if(returned(rest_), [](const auto& part) { return part->waiting().empty(); });
+  if (rest_->waiting().empty() && returned(rest_).empty()) end();
 }
 
 void disk_queue::take_answer(const backlog::answer& a) {
@@ -159,7 +194,7 @@ void disk_queue::restore(std::span<core::long_queue::stored> all, size_t sent,
 }
 
 void disk_queue::note_size() {
-  if (rest_->length().bytes > large_bytes)
+  if (whole_length(rest_).bytes > large_bytes)
     session_.status().large_queue.store(true, std::memory_order_relaxed);
 }
 
@@ -234,9 +269,9 @@ void disk_queue::take(std::vector<core::delivery>& all, const core::outgoing::li
 
 void disk_queue::drop_oldest(core::tally& t) {
   if (!rest_) return;
-  const size_t before = rest_->length().messages;
-  rest_->drop_expired(t);
-  if (rest_->length().messages == before) rest_->drop_oldest(t, &core::tally::queue_full);
+  const size_t before = front().length().messages;
+  front().drop_expired(t);
+  if (front().length().messages == before) front().drop_oldest(t, &core::tally::queue_full);
   end_if_empty();
 }
 
@@ -270,9 +305,11 @@ void disk_queue::refill() {
                           : std::max<size_t>(front_messages, watch->pace().ahead());
   const bool takes_all = !when_empty(rest_).empty();
   if (!takes_all && has_queued(session_, page / 2)) return;
+  const size_t parts = returned(rest_).size();
   core::tally t;
-  give(rest_->read(takes_all ? ~size_t{0} : page, t), t);
+  give(front().read(takes_all ? ~size_t{0} : page, t), t);
   end_if_empty();
+  if (rest_ && returned(rest_).size() < parts) refill();
 }
 
 void disk_queue::give(backlog::result r, core::tally& t) {
@@ -289,14 +326,14 @@ void disk_queue::give(backlog::result r, core::tally& t) {
     deliveries_.count(t);
 }
 
-void disk_queue::keep_only(backlog::topic_filter f) {
-  if (rest_) rest_->keep_only(std::move(f));
+void disk_queue::keep_only(const backlog::topic_filter& f) {
+  if (rest_) for_each_part([&f](backlog& part) { part.keep_only(f); });
 }
 
-void disk_queue::purge(backlog::topic_filter f) {
+void disk_queue::purge(const backlog::topic_filter& f) {
   if (!rest_) return;
   core::tally t;
-  rest_->purge(std::move(f), t);
+  for_each_part([&](backlog& part) { part.purge(f, t); });
   deliveries_.count(t);
   end_if_empty();
 }
@@ -304,6 +341,31 @@ void disk_queue::purge(backlog::topic_filter f) {
 void disk_queue::take_shared(uint32_t share, backlog& to) {
   if (rest_) rest_->move_share(share, to);
   end_if_empty();
+}
+
+void disk_queue::set_aside(core::delivery&& d) {
+  std::shared_ptr<backlog>& aside = (*queues_of(session_))[aside_key(session_)];
+  if (!aside) {
+    aside = std::make_shared<backlog>(session_.node(), session_.status().queue);
+    aside->attach(session_.home(), [&b = *aside](const backlog::answer& a) {
+      core::tally t;
+      if (a(t).can_let_go) b.let_go(in_memory_offline, false);
+    });
+  }
+  aside->add(std::move(d));
+  aside->let_go(in_memory_offline, false);
+}
+
+void disk_queue::return_set_aside() {
+  auto aside = queues_of(session_)->extract(aside_key(session_));
+  if (!aside) return;
+  if (!rest_) begin();
+  backlog& part = *returned(rest_).emplace_back(std::move(aside.mapped()));
+  attach(part);
+  part.let_go(1, false);
+  session_.home().count().published.add(part.length().messages);
+  session_.home().count().queued.add(part.length().messages);
+  note_size();
 }
 
 bool disk_queue::when_all_is_in_memory(std::function<void()> f) {
@@ -317,9 +379,9 @@ bool disk_queue::when_all_is_in_memory(std::function<void()> f) {
 void disk_queue::clear(core::tally& t, bool stays_on_disk) {
   if (!rest_) return;
   if (stays_on_disk)
-    t.session_ended += rest_->length().messages;
+    t.session_ended += whole_length(rest_).messages;
   else
-    rest_->discard(t);
+    for_each_part([&t](backlog& part) { part.discard(t); });
   end();
 }
 

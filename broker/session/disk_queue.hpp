@@ -22,6 +22,8 @@ namespace dunlin {
 class deliveries;
 class session_base;
 
+core::amount length_on_disk(session_base& s);
+// Without the messages that have returned with return_set_aside().
 const core::long_queue& waiting_on_disk(session_base& s);
 core::amount expired_on_disk(session_base& s);  // of the first ones
 
@@ -47,9 +49,13 @@ class disk_queue {
   // Gives core::outgoing more messages when it has few, at once or when the disk has answered.
   void refill();
   // As in backlog.
-  void keep_only(backlog::topic_filter f);
-  void purge(backlog::topic_filter f);
+  void keep_only(const backlog::topic_filter& f);
+  void purge(const backlog::topic_filter& f);
   void take_shared(uint32_t share, backlog& to);
+  // As in session_storage. The store has the message under the session's queue, so after a restart
+  // it is in that queue like any other. Those that return precede the backlog.
+  void set_aside(core::delivery&& d);
+  void return_set_aside();
   // Calls f when everything is in memory; false: it is by now, and f is not called.
   bool when_all_is_in_memory(std::function<void()> f);
   // The session ends. `stays_on_disk`: only this process ends.
@@ -58,6 +64,10 @@ class disk_queue {
  private:
   size_t in_memory_max() const;
   bool leaves_in_front(size_t size, const core::outgoing::limits& l);
+  backlog& front() const;
+  template <class F>
+  void for_each_part(const F& f);
+  void attach(backlog& b);
   void begin();
   void end();
   void end_if_empty();

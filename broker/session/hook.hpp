@@ -23,8 +23,6 @@ class session_hook {
   // -- messages to the client --
   // May remove deliveries. True: the hook has taken all of them.
   virtual bool intercept(deliver&) { return false; }
-  // For messages that have left the session's queue. True: the hook has appended them again.
-  virtual bool append_to_queue(std::vector<core::delivery>&) { return false; }
   virtual void delivered() {}
   // The client of a session with shared subscriptions can take more or fewer messages.
   virtual void window_changed() {}

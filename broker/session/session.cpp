@@ -369,7 +369,7 @@ void session::disconnect(departure how, reason code, std::string_view why) {
   status_.online.store(false);
   timer_.cancel();
   deliveries_.disconnect();
-  if (withheld) withheld->return_to_queue(*this);
+  if (withheld) withheld->return_to_queue();
   state_.from_client.disconnect();
   // With any other code the client wants its will published [MQTT-3.1.2-10, 3.14.4-3].
   if (how == departure::by_client && code == reason::success) drop_will(*this);

@@ -61,10 +61,6 @@ bool subscription_packets::on_subscribe(client& c, const mqtt::frame& f) {
     if (c.has_commands() && !is_error(code)) command_link::of(session)->on_subscribe(e.filter);
     a.codes.push_back(code);
   }
-  if (c.login() && c.login()->withholds() && !std::ranges::all_of(a.codes, mqtt::is_error)) {
-    session.state().to_client.resume();  // the new subscription's messages must get through
-    session.deliveries().pump();
-  }
   if (!a.forbidden.empty() && c.login()->ends_connection())
     return c.fail(reason::not_authorized, "it may not subscribe to this topic");
   return answer_later(c, token, std::move(a));

@@ -59,7 +59,6 @@ class login final : public core::delivery_gate {
   }
   void set_withheld(std::unique_ptr<withheld_messages> w) { withheld_ = std::move(w); }
   std::unique_ptr<withheld_messages> take_withheld() { return std::move(withheld_); }
-  bool withholds() const { return withheld_ != nullptr; }
   bool has_withheld_too_long() const {
     return withheld_ && wall_now_ms() >= static_cast<uint64_t>(withheld_->until_ms());
   }

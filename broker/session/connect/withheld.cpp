@@ -8,7 +8,6 @@
 #include "base/wall_clock.hpp"
 #include "broker/mqtt/topic.hpp"
 #include "broker/session/client_host.hpp"
-#include "broker/session/connect/purge_log.hpp"
 #include "broker/session/session_queue.hpp"
 #include "broker/session/subscriptions.hpp"
 
@@ -18,8 +17,6 @@ namespace {
 // purge_inbox() in broker/modes/postgresql/sql/25_purge.sql knows it too.
 constexpr std::string_view withheld_prefix = "$withheld/";
 constexpr int64_t withheld_ms = int64_t{24} * 3'600'000;
-// A shorter queue is read, because it may have point-to-point messages.
-constexpr uint64_t paused_messages_min = 10'000;
 
 }  // namespace
 
@@ -60,12 +57,9 @@ std::vector<withheld_filter> withheld_filters(session_base& s) {
   return all;
 }
 
-std::unique_ptr<withheld_messages> withheld_messages::begin(session_base& s) {
+std::unique_ptr<withheld_messages> withheld_messages::begin(client_host& s) {
   std::vector<withheld_filter> all = withheld_filters(s);
   if (all.empty()) return nullptr;
-  if (all.size() == s.state().subscriptions().size() &&
-      queue_length(s).messages >= paused_messages_min)
-    s.state().to_client.pause();
   return std::make_unique<withheld_messages>(s, std::move(all));
 }
 
@@ -76,20 +70,16 @@ int64_t withheld_messages::until_ms() const {
 void withheld_messages::take(const core::delivery& d) {
   const auto matches = [&d](const auto& f) { return mqtt::matches(f.filter, d.msg->topic()); };
   if (d.qos == 0 || d.share != 0 || std::ranges::none_of(filters_, matches)) return;
-  const node_context& n = session_.node();
-  const uint64_t bytes = taken_bytes_ + d.msg->footprint();
-  if (taken_.size() >= n.limits().queue_messages_max() || bytes > n.guard.kept.queue_max(true)) {
-    if (lost_++ == 0) log::warn("withheld_messages_dropped", {{"client_id", session_.client_id()}});
-    return;
-  }
-  taken_.push_back(
-      {.msg = d.msg, .subscription_ids = d.subscription_ids, .qos = d.qos, .retain = d.retain});
-  taken_bytes_ = bytes;
+  core::delivery copy{
+      .msg = d.msg, .subscription_ids = d.subscription_ids, .qos = d.qos, .retain = d.retain};
+  if (session_.status().is_stored() && session_.storage().set_aside(session_, copy)) return;
+  taken_.push_back(std::move(copy));
 }
 
-void withheld_messages::return_to_queue(client_host& s) {
-  log_purge(s.client_id(), lost_);
-  if (taken_.empty() || (s.hook() && s.hook()->append_to_queue(taken_))) return;
+void withheld_messages::return_to_queue() {
+  client_host& s = session_;
+  if (s.status().is_stored()) s.storage().return_set_aside(s);
+  if (taken_.empty()) return;
   for (core::delivery& d : taken_) d.exempt = true;  // the queue had room for them
   s.home().count().published.add(taken_.size());
   s.status().arriving.fetch_add(static_cast<uint32_t>(taken_.size()));

@@ -3,8 +3,8 @@
 //
 // A placeholder, "$withheld/UNTIL/FILTER", replaces each such subscription. It matches no message,
 // and every storage keeps it like any subscription. The messages stay in the session's queue. While
-// the client is connected, they leave it to let other messages pass, and are appended again when
-// the connection ends. A long queue is paused instead if the session has no other subscription.
+// the client is connected, the storage sets them aside to let other messages pass. They return to
+// the queue when the connection ends.
 #pragma once
 
 #include <cstdint>
@@ -38,22 +38,20 @@ std::vector<withheld_filter> withheld_filters(session_base& s);
 class withheld_messages {
  public:
   // Before the first delivery. Null: the session withholds nothing.
-  static std::unique_ptr<withheld_messages> begin(session_base& s);
-  withheld_messages(session_base& s, std::vector<withheld_filter> all)
+  static std::unique_ptr<withheld_messages> begin(client_host& s);
+  withheld_messages(client_host& s, std::vector<withheld_filter> all)
       : session_(s), filters_(std::move(all)) {}
 
   int64_t until_ms() const;  // of the filter that ends first
   // The client's permissions have denied it, so it leaves the queue.
   void take(const core::delivery& d);
   // After the connection has ended.
-  void return_to_queue(client_host& s);
+  void return_to_queue();
 
  private:
-  session_base& session_;
+  client_host& session_;
   const std::vector<withheld_filter> filters_;
-  std::vector<core::delivery> taken_;
-  uint64_t taken_bytes_ = 0;
-  uint64_t lost_ = 0;  // beyond the limits
+  std::vector<core::delivery> taken_;  // of a session that is only in memory
 };
 
 // Ends the connection, so that the client connects and subscribes again. Its will waits for it.

@@ -89,6 +89,10 @@ class session_storage {
   // The client has lost a subscription, and was disconnected: deletes the backlog's messages that
   // do not pass the filter. True: the storage also sees to those in core::outgoing.
   virtual bool purge(client_host&, const topic_filter&) { return false; }
+  // The message is about to leave the queue unsent. True: the storage keeps a copy, which returns
+  // to the queue after a crash or with return_set_aside(), when the connection has ended.
+  virtual bool set_aside(client_host&, const core::delivery&) { return false; }
+  virtual void return_set_aside(client_host&) {}
   // The most that the storage can keep for one queue now, above the queue's base.
   virtual uint64_t queue_bytes_max() const { return UINT64_MAX; }
   virtual core::store_space space(session_base&) const { return {}; }

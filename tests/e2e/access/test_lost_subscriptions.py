@@ -2,6 +2,8 @@
 
 import json
 import re
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 
 import pytest
 
@@ -289,48 +291,100 @@ def test_other_messages_pass_those_that_a_reload_withholds(deploy, is_offline):
     await_equal(lambda: held(node), (1, 0))
 
 
-def test_a_long_queue_that_is_all_withheld_survives_a_crash_while_its_client_is_connected(deploy):
-    node = deploy.single({"access": permissions("#")})
-    c, p = phone(node, window=2), Wire.open(node.port, "p", 5)
-    c.subscribe("room", 1)
-    sent = list(numbered("room", 11_000))
-    burst(p, sent)
-    lose_login(node, c, permissions("rom"))
-    c = phone(node)
-    assert c.subscribe("room", 1) == 0x87
-    c.expect_nothing()
-    node.kill9()
-    node.config["access"] = permissions("#")
-    c = phone(node.start())
-    assert not c.connack.session_present
-    c.subscribe("room", 1)
-    assert until_end(c, "room") == sent
-
-
-def test_a_new_subscription_is_not_blocked_by_a_withheld_queue(deploy):
-    node = deploy.single({"access": permissions("#")})
-    c, p = phone(node, window=2), Wire.open(node.port, "p", 5)
-    c.subscribe("room", 1)
-    burst(p, [*numbered("room", 11_000), ("any/p2p/phone", "behind them")])
-    lose_login(node, c, permissions("hall"))
-    c = phone(node)
-    c.subscribe("hall", 1)
-    assert c.take().payload == b"behind them"
-    assert received(c, p, "hall") == []
-
-
-def test_withheld_messages_beyond_the_limit_are_reported(deploy):
-    node = deploy.single({"access": permissions("#")})
-    c, p = phone(node, window=1), Wire.open(node.port, "p", 5)
+def passing_a_long_queue(deploy, count):
+    """The connected client has got all its other messages. On a disk, the queue has pages."""
+    node = deploy.single({"access": permissions("#"), "limits": {"kept_memory_bytes": "4MiB"}})
+    c, p = phone(node), Wire.open(node.port, "p", 5)
     c.subscribe("kept", 1)
     c.subscribe("room", 1)
-    burst(p, numbered("room", 100_050))
-    lose_login(node, c, permissions("kept"))
-    c = phone(node)
-    assert received(c, p, "kept") == []
-    node.await_log("withheld_messages_dropped client_id=phone")
     c.go_offline()
-    await_equal(lambda: purges(node), [50])
+    sent = [("room" if n % 100 else "kept", str(n)) for n in range(count)]
+    burst(p, [*sent, ("any/p2p/phone", "behind them")])
+    permit(node, permissions("kept"))
+    c = phone(node)
+    assert received(c, p, "kept") == [*sent[::100], ("any/p2p/phone", "behind them")]
+    return node, c, [m for m in sent if m[0] == "room"]
+
+
+def stored_messages(deploy, node):
+    if deploy.database:
+        return int(deploy.database.sql("SELECT coalesce(sum(count), 0) FROM dunlin.chunk"))
+    return node.api.metrics()["dunlin_store_waiting_messages", ()]
+
+
+@pytest.mark.parametrize(
+    ("count", "ending"), [(104_000, "none"), (20_000, "kill9"), (20_000, "stop")]
+)
+def test_withheld_messages_stay_in_the_store_while_their_client_is_connected(deploy, count, ending):
+    node, c, withheld = passing_a_long_queue(deploy, count)
+    if ending == "none":
+        permit(node, permissions("#"))
+        assert c.expect_closed()[-1].reason == 0x98
+    else:
+        await_equal(lambda: stored_messages(deploy, node), len(withheld))
+        Wire.open(node.port, "p", 5).publish_acked("nobody", retain=True)  # a sync
+        getattr(node, ending)()
+        node.config["access"] = permissions("#")
+        node.start()
+    c = phone(node)
+    assert not c.connack.session_present
+    c.subscribe("room", 1)
+    assert received(c, Wire.open(node.port, "p", 5), "room") == withheld
+    await_equal(lambda: stored_messages(deploy, node), 0)
+    assert purges(node) == []
+
+
+@pytest.mark.parametrize("ending", ["kill9", "stop"])
+def test_a_fleet_returns_together_to_its_withheld_messages(deploy, ending):
+    """PostgreSQL claims and releases many sessions in another way than a few."""
+
+    def connect_all():
+        login = {"user": "u1", "password": "pw", "props": {"session_expiry": 600}}
+        with ThreadPoolExecutor(40) as pool:
+            open_one = partial(Wire.open, node.port, version=5, clean=False, timeout=30, **login)
+            return list(pool.map(open_one, (f"phone{n}" for n in range(40))))
+
+    def received_by_all(clients):
+        Wire.open(node.port, "p", 5).publish_acked("kept", "end")
+        return [[m.payload.decode() for m in before_end(c) if m.topic == "room"] for c in clients]
+
+    node = deploy.single({"access": permissions("#")})
+    for c in connect_all():
+        c.subscribe("kept", 1)
+        c.subscribe("room", 1)
+        c.go_offline()
+    burst(Wire.open(node.port, "p", 5), numbered("room", 3))
+    permit(node, permissions("kept"))
+    clients = connect_all()
+    assert received_by_all(clients) == [[]] * 40
+    await_equal(lambda: stored_messages(deploy, node), 3 * 40)
+    Wire.open(node.port, "p", 5).publish_acked("nobody", retain=True)  # a sync
+    getattr(node, ending)()
+    node.config["access"] = permissions("#")
+    node.start()
+    assert received_by_all(connect_all()) == [["0", "1", "2"]] * 40
+
+
+def test_withheld_messages_end_with_their_session(deploy):
+    node, c, withheld = passing_a_long_queue(deploy, 20_000)
+    c.go_offline()
+    await_equal(lambda: held(node), (2, len(withheld)))
+    c = phone(node)
+    assert received(c, Wire.open(node.port, "p", 5), "kept") == []
+    Wire.open(node.port, "phone", 5, user="u1", password="pw")
+    await_equal(lambda: stored_messages(deploy, node), 0)
+
+
+def test_a_client_that_keeps_reconnecting_loses_no_withheld_message(deploy):
+    node, c, withheld = passing_a_long_queue(deploy, 20_000)
+    for _ in range(8):
+        c = phone(node)
+    permit(node, permissions("#"))
+    c.expect_closed()
+    c = phone(node)
+    c.subscribe("room", 1)
+    got = received(c, Wire.open(node.port, "p", 5), "room")
+    assert sorted(m for m in got if m[0] == "room") == sorted(withheld)
 
 
 def test_withheld_messages_do_not_fill_a_capped_queue(deploy):

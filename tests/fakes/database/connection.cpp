@@ -3,6 +3,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/invariant.hpp"
 #include "broker/modes/postgresql/client/sql_constants.hpp"
 
 namespace dunlin::fakes {
@@ -92,6 +93,9 @@ class database_connection::store final : public inbox::shared_store {
                            reply<std::vector<inbox::absent_member>> done) override {
     read(loads, std::move(done),
          [groups](tables& t, int32_t) { return t.find_absent_members(groups); });
+  }
+  void set_aside(const inbox::withheld_chunk&, reply<bool>) override {
+    DUNLIN_INVARIANT(false);  // no simulation changes a role
   }
   void return_held(const inbox::absent_member& m, reply<int64_t> done) override {
     write(sessions, std::move(done), [m](tables& t, int32_t) { return t.return_held(m); });

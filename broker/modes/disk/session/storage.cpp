@@ -112,10 +112,7 @@ uint64_t disk_storage::queue_bytes_max() const { return node_.disk->queue_bytes_
 
 core::store_space disk_storage::space(session_base&) const { return node_.disk_space(); }
 
-session_storage::amount disk_storage::backlog(session_base& s) {
-  const core::long_queue& rest = waiting_on_disk(s);
-  return {rest.size(), rest.bytes()};
-}
+session_storage::amount disk_storage::backlog(session_base& s) { return length_on_disk(s); }
 
 void disk_storage::arrived(session_base& s, deliver& d, core::outgoing::limits& l) {
   if (!d.page) store_messages(s, d.items);
@@ -131,13 +128,24 @@ bool disk_storage::has_open_writes() const { return node_.disk->count().requests
 
 void disk_storage::refill(client_host& s) { backlog_of(s).refill(); }
 
-void disk_storage::keep_only(client_host& s, topic_filter f) {
-  backlog_of(s).keep_only(std::move(f));
-}
+void disk_storage::keep_only(client_host& s, topic_filter f) { backlog_of(s).keep_only(f); }
 
 bool disk_storage::purge(client_host& s, const topic_filter& f) {
   backlog_of(s).purge(f);
   return false;
+}
+
+// Writes keep their order, so the copy is stored before the original is finished.
+bool disk_storage::set_aside(client_host& s, const core::delivery& d) {
+  std::vector<core::delivery> copy{d};
+  store_messages(s, copy);
+  backlog_of(s).set_aside(std::move(copy.front()));
+  return true;
+}
+
+void disk_storage::return_set_aside(client_host& s) {
+  backlog_of(s).return_set_aside();
+  note_length(s);
 }
 
 void disk_storage::note_length(session_base& s) {

@@ -58,6 +58,8 @@ class disk_storage final : public session_storage {
   void refill(client_host& s) override;
   void keep_only(client_host& s, topic_filter f) override;
   bool purge(client_host& s, const topic_filter& f) override;
+  bool set_aside(client_host& s, const core::delivery& d) override;
+  void return_set_aside(client_host& s) override;
   void progress(session_base& s, core::tally& t) override;
 
  private:

@@ -102,6 +102,7 @@ cursor::entry cursor::pop() {
   entry e = std::move(buffer_.front());
   buffer_.pop_front();
   ++popped_;
+  last_popped_ = e.position;
   if (e.what.msg) buffer_bytes_ -= e.what.msg->footprint();
   unpack_copies();
   return e;

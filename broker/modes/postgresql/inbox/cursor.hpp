@@ -116,6 +116,7 @@ class cursor {
   bool sent_is_estimate() const { return sent_is_estimate_ && has_retransmissions(); }
 
   uint64_t position() const { return buffer_.empty() ? fetched_ : buffer_[0].position; }
+  uint64_t last_popped() const { return last_popped_; }  // a position
   uint64_t first_unsent() const { return std::max(position(), loaded_.sent); }
   uint64_t acked() const { return reported_.acked; }
   uint64_t next() const { return next_; }
@@ -178,7 +179,7 @@ class cursor {
   bool fetch_is_void_ = false;  // it began before fetch_again()
   std::vector<position_range> loaded_finished_;
   std::optional<uint64_t> loaded_messages_;
-  uint64_t popped_ = 0;
+  uint64_t popped_ = 0, last_popped_ = 0;
   uint64_t acked_in_first_chunk_ = 0;      // at the load
   uint64_t next_;                          // as far as this node knows
   uint64_t fetched_;                       // the end of buffer_

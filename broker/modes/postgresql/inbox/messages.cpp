@@ -76,6 +76,9 @@ struct request_server {
     else
       co.writer().report(r.of, r.done, r.caught_up);
   }
+  void operator()(const requests::set_aside& r) const {
+    co.store().set_aside(r.what, [reply = reply_with(events::stored_aside{})](bool) { reply(); });
+  }
   void operator()(requests::await_lease) const { co.when_leased(reply_with(events::leased{})); }
 
   void operator()(const requests::flush_session& r) const {

@@ -9,6 +9,7 @@
 //                        <-- announced       its inbox has grown
 //   fetch_chunks -->     <-- fetched
 //   report_progress -->  <-- progress_committed, if it was urgent
+//   set_aside -->        <-- stored_aside
 //   write_in_order -->   <-- the event that the request names
 //   flush_peers -->      <-- peers_flushed
 //   await_lease -->      <-- leased
@@ -43,6 +44,7 @@ struct fetched {
 struct progress_committed {
   progress done;
 };
+struct stored_aside {};
 // The messages of every node find the subscriptions.
 struct subscriptions_effective {};
 // The shards of this node have every retained message that is in the inbox before this position.
@@ -76,11 +78,11 @@ struct connection_ended {};
 
 using session_event =
     std::variant<events::registered, events::revoked, events::leased, events::announced,
-                 events::fetched, events::progress_committed, events::subscriptions_effective,
-                 events::peers_flushed, events::flushed, events::receipt_deleted,
-                 events::refusals_stored, events::retained_page_stored, events::qos0_may_follow,
-                 events::will_may_follow, events::retained_read, events::round_due,
-                 events::connection_ended>;
+                 events::fetched, events::progress_committed, events::stored_aside,
+                 events::subscriptions_effective, events::peers_flushed, events::flushed,
+                 events::receipt_deleted, events::refusals_stored, events::retained_page_stored,
+                 events::qos0_may_follow, events::will_may_follow, events::retained_read,
+                 events::round_due, events::connection_ended>;
 
 // From any thread. A session that has ended ignores it.
 void to_session(const session_actor& who, session_event e);
@@ -137,6 +139,9 @@ struct report_progress {
   progress done;
   bool urgent = false, caught_up = false;  // as in writer.hpp
 };
+struct set_aside {
+  withheld_chunk what;
+};
 struct await_lease {};
 // Awaits all writes of the session.
 struct flush_session {
@@ -161,8 +166,8 @@ struct release_session {
 using session_request =
     std::variant<requests::write_in_order, requests::change_subscriptions, requests::join_group,
                  requests::offer_room, requests::fetch_chunks, requests::report_progress,
-                 requests::flush_peers, requests::await_lease, requests::flush_session,
-                 requests::note_leaving, requests::release_session>;
+                 requests::set_aside, requests::flush_peers, requests::await_lease,
+                 requests::flush_session, requests::note_leaving, requests::release_session>;
 
 struct service;
 void to_coordinator(const service& shared, const session_actor& from, session_request r);

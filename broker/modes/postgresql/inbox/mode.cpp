@@ -116,6 +116,10 @@ class inbox_storage final : public session_storage {
   void keep_only(client_host& s, topic_filter f) override {
     session_link::of(s)->keep_only(std::move(f));
   }
+  bool set_aside(client_host& s, const core::delivery& d) override {
+    session_link::of(s)->set_aside(d);
+    return true;  // the release returns them
+  }
   bool purge(client_host&, const topic_filter&) override { return true; }  // the release does it
   void progress(session_base& s, core::tally&) override { session_link::of(s)->report(); }
   void dropped(session_base& s, std::string_view reason, uint64_t count) override {

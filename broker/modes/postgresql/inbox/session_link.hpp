@@ -43,6 +43,7 @@ class session_link final : public session_hook, private subscription_rounds::eff
   void on(const events::announced& e);
   void on(const events::fetched& e);
   void on(const events::progress_committed& e);
+  void on(events::stored_aside);
   void on(events::subscriptions_effective);
   void on(events::peers_flushed e);
   void on(events::flushed);
@@ -71,12 +72,12 @@ class session_link final : public session_hook, private subscription_rounds::eff
   size_t backlog() const { return cursor_.next() - cursor_.position(); }
   const cursor& inbox_cursor() const { return cursor_; }
   void keep_only(session_storage::topic_filter f) { cursor_.keep_only(std::move(f)); }
+  void set_aside(const core::delivery& d);  // which the cursor has just passed on
   void refill();
   void report();
 
   // -- as the hook --
   bool intercept(deliver& d) override;
-  bool append_to_queue(std::vector<core::delivery>& all) override;
   void window_changed() override;
   bool defers_pubrel(bool known) override;
   void await_commit(uint32_t number) override;
@@ -143,6 +144,7 @@ class session_link final : public session_hook, private subscription_rounds::eff
   core::packet_order order_;
   std::unique_ptr<subscription_rounds> rounds_;  // null: all changes are effective
   std::unique_ptr<retained_replay> replay_;      // null: none is under way
+  std::unique_ptr<withheld_chunk> aside_;        // until the next report()
   std::optional<known_positions::watch> reported_end_;
   net::member_timer<&session_link::check_waits> check_timer_{*this};
   session_phase phase_;
@@ -153,6 +155,7 @@ class session_link final : public session_hook, private subscription_rounds::eff
   bool is_discarded_ = false;     // its connection was closed before the CONNACK
   uint32_t groups_to_leave_ = 0;  // in rounds_
   uint32_t command_writes_ = 0;
+  uint32_t aside_writes_ = 0;  // the progress waits for them, so no crash loses their messages
   uint64_t closed_at_ms_ = 0, closed_for_ms_ = 0;  // see watch_for_close()
   // Whether the groups of the next round also get back what a former connection has not
   // acknowledged. Empty: no group has been left since the last round.

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "broker/modes/postgresql/inbox/pack.hpp"
 #include "broker/modes/postgresql/inbox/session_link.hpp"
 #include "broker/session/session_queue.hpp"
 
@@ -59,9 +60,20 @@ bool session_link::intercept(deliver& d) {
   return false;
 }
 
-bool session_link::append_to_queue(std::vector<core::delivery>& all) {
-  if (stored_) write({.own = std::move(all)}, {});
-  return stored_;
+void session_link::set_aside(const core::delivery& d) {
+  if (!aside_)
+    aside_ = std::make_unique<withheld_chunk>(withheld_chunk{granted_, cursor_.last_popped()});
+  const int64_t offset_ms = shared_.store->wall_clock_offset_ms();
+  pack_delivery(d, offset_ms, aside_->messages);
+  ++aside_->count;
+  aside_->expires_ms = std::max(aside_->expires_ms, expiry_of(*d.msg, offset_ms));
+}
+
+void session_link::on(events::stored_aside) {
+  --aside_writes_;
+  report();
+  inbox_changed();
+  release_if_done();
 }
 
 void session_link::on(const events::announced& e) {
@@ -88,7 +100,7 @@ void session_link::inbox_changed() {
 
 // While the session leaves a group, the database takes that group's unsent messages back.
 bool session_link::may_send_from_inbox() {
-  if (!phase_.is_registered() || awaits_lease_ || groups_to_leave_ > 0 ||
+  if (!phase_.is_registered() || awaits_lease_ || groups_to_leave_ > 0 || aside_writes_ > 0 ||
       session_.connection()->closed())
     return false;
   if (!cursor_.has_fetched() || shared_.store->has_lease()) return true;
@@ -130,7 +142,11 @@ void session_link::refill() {
 }
 
 void session_link::report() {
-  if (!phase_.is_connected()) return;
+  if (const auto full = std::move(aside_)) {
+    ++aside_writes_;
+    request(requests::set_aside{std::move(*full)});
+  }
+  if (!phase_.is_connected() || aside_writes_ > 0) return;
   if (const auto due = cursor_.report(session_.state().to_client))
     request(requests::report_progress{granted_, due->done, due->urgent,
                                       stored_ && due->done.acked == cursor_.next()});

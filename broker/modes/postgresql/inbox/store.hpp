@@ -303,6 +303,14 @@ struct chunk {
   std::string member = {};  // pack.hpp; empty unless it was taken from a group
   std::string messages = {};
 };
+// Messages that the owner passes without sending them (sql/99_l_withheld.sql).
+struct withheld_chunk {
+  grant of = {};
+  uint64_t first = 0;  // the position of its first message
+  uint32_t count = 0;
+  int64_t expires_ms = 0;
+  std::string messages = {};
+};
 struct fetch_request {
   int64_t queue = 0;
   uint64_t from = 0;   // the first position wanted
@@ -430,6 +438,7 @@ class shared_store {
 
   virtual void match(match_request r, reply<match_result> done) = 0;
   virtual void append(std::shared_ptr<const append_request> r, reply<append_result> done) = 0;
+  virtual void set_aside(const withheld_chunk& c, reply<bool> done) = 0;
   virtual void poll(poll_request r, reply<poll_result> done) = 0;
   virtual void take(std::vector<take_request> all, queue_limits limits,
                     reply<std::vector<take_result>> done) = 0;

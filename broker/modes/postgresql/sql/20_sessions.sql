@@ -203,6 +203,7 @@ BEGIN
   WITH gone AS (DELETE FROM subscription WHERE queue = s.queue RETURNING key, options)
     SELECT array_agg(key ORDER BY key) INTO groups FROM gone WHERE options & option_member() <> 0;
   IF s.next > s.acked THEN PERFORM drop_chunks(s); END IF;
+  IF has_withheld(s) THEN INSERT INTO dropped_queue VALUES (-s.queue, 0) ON CONFLICT DO NOTHING; END IF;
   DELETE FROM received WHERE queue = s.queue;
   IF groups IS NOT NULL THEN PERFORM drop_group_if_unused(g) FROM unnest(groups) g; END IF;
 END $$;
@@ -227,6 +228,7 @@ COMMENT ON FUNCTION end_of_maybe_sent IS 'inherits';
 CREATE FUNCTION orphaned(s session) RETURNS session LANGUAGE plpgsql AS $$
 BEGIN
   IF s.expires IS NOT NULL THEN RETURN s; END IF;  -- that owner had no client for it
+  IF has_withheld(s) THEN PERFORM drop_unreported_copies(s); END IF;
   s.sent := end_of_maybe_sent(s);
   s.flags := s.flags | flag_sent_is_estimate();
   IF s.presence IS NOT NULL THEN PERFORM note_lost_connection(s); END IF;
@@ -240,6 +242,7 @@ BEGIN
   IF s.waiting IS NOT NULL THEN
     INSERT INTO mail(node, kind, sessions) SELECT w, ascii('f'), ARRAY[s.id] FROM unnest(s.waiting) w;
   END IF;
+  IF has_withheld(s) THEN s := return_withheld(s); END IF;
   IF s.expires <= now() THEN
     PERFORM drop_queue(s);
     IF s.will IS NULL THEN DELETE FROM session WHERE id = s.id; RETURN; END IF;
@@ -356,6 +359,7 @@ BEGIN
       -- A client that returns before the sweep has published its will has none.
       IF s.expires IS NULL AND NOT begun THEN s.will := NULL; END IF;
       IF s.node IS NOT NULL THEN s := orphaned(s); END IF;
+      IF has_withheld(s) THEN s := return_withheld(s); END IF;
       keeps := s.stored AND NOT c.clean AND s.expires > now()
         AND NOT (c.same_user_only AND s.user_name <> '' AND s.user_name <> c.user_name);
       IF begun OR (s.will IS NOT NULL AND s.flags & flag_will_is_soft() = 0

@@ -17,15 +17,16 @@ LANGUAGE plpgsql AS $$
 DECLARE
   slice_end int := end_of_slice(reached, cardinality(ids));
   results bytea[] := array_fill(NULL::bytea, ARRAY[slice_end - reached]);
-  plain int[]; owners int[]; r record;
+  plain int[]; owners int[]; r record; any_withheld bool;
 BEGIN
   IF cardinality(ids) < batch_sessions_min() THEN RETURN results; END IF;
+  any_withheld := EXISTS (SELECT FROM chunk WHERE queue < 0);
   -- It stops at the first missing row, which claim() has to insert before any higher one is locked.
   WITH RECURSIVE locked(at, owner, is_plain) AS (
       SELECT reached, 0, false
     UNION ALL
       SELECT at + 1, coalesce(s.node, 0), s.stored AND NOT clean[at + 1] AND s.claim <= known_claims[at + 1]
-          AND s.user_name = users[at + 1]
+          AND s.user_name = users[at + 1] AND NOT (any_withheld AND has_withheld(s))
           AND CASE WHEN s.node IS NULL THEN s.will IS NULL AND s.expires > now()
               ELSE s.node = ANY(gone) AND s.expires IS NULL AND s.expiry_s > 0 AND s.presence IS NULL
                 AND (s.will IS NULL
@@ -60,15 +61,17 @@ CREATE FUNCTION lock_for_release(n int, reached int, slice_end int, ids uuid[], 
                                  had_client bool[], keeps_will bool[], expiries bigint[], flag_sets int[],
                                  acks bigint[], sents bigint[], finished_counts int[]) RETURNS int[]
 LANGUAGE plpgsql AS $$
-DECLARE plain int[];
+DECLARE plain int[]; any_withheld bool;
 BEGIN
   IF cardinality(ids) < batch_sessions_min() THEN RETURN NULL; END IF;
+  any_withheld := EXISTS (SELECT FROM chunk WHERE queue < 0);
   -- As a WHERE clause, the condition would keep the other rows from being locked in their order.
   SELECT array_agg(at) FILTER (WHERE s.claim = claims[at] AND s.node = n AND s.waiting IS NULL
         AND had_client[at] AND expiries[at] > 0
         AND flag_sets[at] & (flag_out_of_step() | flag_will_is_soft() | flag_has_left_group()
                              | flag_awaits_purge()) = 0
         AND acks[at] <= s.acked AND finished_counts[at] = 0 AND s.next <= sents[at]
+        AND NOT (any_withheld AND has_withheld(s))
         AND (s.will IS NULL OR NOT keeps_will[at]
              AND (SELECT true FROM received p WHERE p.queue = s.queue AND p.packet = 0) IS NULL))
     INTO plain FROM generate_series(reached + 1, slice_end) at,
