@@ -90,12 +90,14 @@ void dead_letters::trim(dead_letter_limit limit, rocksdb::WriteBatch& batch) {
   count_.dropped += before - count_.messages;
 }
 
-absl::StatusOr<std::vector<dead_letter>> dead_letters::list(size_t max) const {
+absl::StatusOr<std::vector<dead_letter>> dead_letters::list(size_t max, uint64_t from) const {
   std::vector<dead_letter> found;
   std::unique_ptr<rocksdb::Iterator> at{db_->NewIterator({}, db_.family(dead_letters_family))};
-  for (at->Seek(spool_key(rule_, 0));
+  for (at->Seek(spool_key(rule_, from));
        found.size() < max && at->Valid() && is_key_of(rule_, at->key()); at->Next()) {
-    if (!decode(at->value().ToStringView(), found.emplace_back())) found.pop_back();
+    dead_letter l;
+    l.number = key_number(at->key().ToStringView());
+    if (decode(at->value().ToStringView(), l)) found.push_back(std::move(l));
   }
   if (!at->status().ok()) return db_.error("dead letters cannot be read", at->status());
   return found;

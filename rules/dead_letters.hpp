@@ -28,7 +28,7 @@ class dead_letters {
   // Removes the `n` oldest that there were when the oldest had the number `first`.
   void remove(uint64_t n, uint64_t first, rocksdb::WriteBatch& batch);
 
-  absl::StatusOr<std::vector<dead_letter>> list(size_t max) const;
+  absl::StatusOr<std::vector<dead_letter>> list(size_t max, uint64_t from) const;
   const dead_letter_count& count() const { return count_; }
 
  private:

@@ -160,16 +160,21 @@ bool expired(const queue_message& m, int64_t now_ms) {
   return text && expired(parse_number<uint32_t>(*text), m.born_ms, now_ms);
 }
 
+std::string topic_from_queue(const queue_message& m, std::string_view parent) {
+  std::string topic(parent);
+  if (parent.empty()) {
+    if (const auto* whole = find(m, "topic")) topic = *whole;
+  } else if (const auto* second = find(m, "mqttSecondTopic"); second && !second->empty()) {
+    if (second->front() != '/') topic += '/';
+    topic += *second;
+  }
+  return topic;
+}
+
 std::variant<inbound_message, unmappable> from_queue(queue_message m, std::string_view parent,
                                                      int64_t now_ms) {
   inbound_message out;
-  out.topic = parent;
-  if (parent.empty()) {
-    if (const auto* whole = find(m, "topic")) out.topic = *whole;
-  } else if (const auto* second = find(m, "mqttSecondTopic"); second && !second->empty()) {
-    if (second->front() != '/') out.topic += '/';
-    out.topic += *second;
-  }
+  out.topic = topic_from_queue(m, parent);
   if (!is_topic_name(out.topic)) {
     return unmappable{"mqttSecondTopic does not give a valid topic name: \"" + out.topic + "\""};
   }

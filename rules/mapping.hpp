@@ -79,6 +79,8 @@ inline std::string message_group_of(std::string_view client_id) {
 // none, and gives the whole topic in the property `topic`.
 std::variant<inbound_message, unmappable> from_queue(queue_message m, std::string_view parent,
                                                      int64_t now_ms);
+// Only its topic, which may be invalid.
+std::string topic_from_queue(const queue_message& m, std::string_view parent);
 
 // Whether the message is older than its mqtt5MsgExpireInterval.
 bool expired(const queue_message& m, int64_t now_ms);

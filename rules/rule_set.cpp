@@ -233,6 +233,11 @@ void rule_set::close() {
   store_.reset();
 }
 
+std::shared_ptr<spool> rule_set::store() const {
+  const std::lock_guard lock(mutex_);
+  return store_;
+}
+
 std::vector<running_rule> rule_set::all() const {
   const std::lock_guard lock(mutex_);
   return rules_;
@@ -252,10 +257,6 @@ std::vector<rule_status> rule_set::left_on_disk() const {
     s.last_error = "the configuration does not have this rule: add it again to send its messages";
   }
   return all;
-}
-
-absl::StatusOr<std::vector<dead_letter>> list_dead_letters(const running_rule& r, size_t max) {
-  return r.store->list_dead_letters(r.config.id(), max);
 }
 
 }  // namespace dunlin::rules

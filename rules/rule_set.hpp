@@ -23,7 +23,6 @@
 
 #include "proto/config.pb.h"
 #include "rules/command_sink.hpp"
-#include "rules/dead_letter.hpp"
 #include "rules/interfaces.hpp"
 #include "rules/queue/message_queue.hpp"
 #include "rules/rule_load.hpp"
@@ -88,7 +87,8 @@ class rule_set {
   // Lets go of the spool, which is closed when all rules have ended.
   void close();
 
-  // These two from any thread.
+  // These three from any thread.
+  std::shared_ptr<spool> store() const;   // null: there was no rule yet
   std::vector<running_rule> all() const;  // as in the configuration, removed ones last
   // Spools with messages of rules that the configuration does not have, and that had none when the
   // node started.
@@ -110,8 +110,5 @@ class rule_set {
   std::vector<running_rule> rules_;
   std::map<std::string, spool_state> unused_;  // what the spool has of other rules
 };
-
-// At most `max` dead letters, the oldest first. Blocks while it reads them from the disk.
-absl::StatusOr<std::vector<dead_letter>> list_dead_letters(const running_rule& r, size_t max);
 
 }  // namespace dunlin::rules

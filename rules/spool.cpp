@@ -48,8 +48,9 @@ class disk_spool final : public spool {
   void remove_dead_letters(const std::string& rule, uint64_t n, const dead_letter_count& counted,
                            done answer) override;
   dead_letter_count count_dead_letters(const std::string& rule) const override;
-  absl::StatusOr<std::vector<dead_letter>> list_dead_letters(const std::string& rule,
-                                                             size_t max) const override;
+  std::map<std::string, dead_letter_count> count_all_dead_letters() const override;
+  absl::StatusOr<std::vector<dead_letter>> list_dead_letters(const std::string& rule, size_t max,
+                                                             uint64_t from) const override;
   absl::StatusOr<commit_marks> load_marks(const std::string& consumer) const override;
   void save_marks(const std::string& consumer, commit_marks changed) override;
 
@@ -246,13 +247,12 @@ void disk_spool::remove(const std::string& rule, uint64_t before, uint64_t next_
 
 void disk_spool::add_dead_letters(const std::string& rule, std::vector<dead_letter> letters,
                                   done answer, dead_letter_limit limit) {
-  threads_->writer->push(
-      dead_op{impl_->log_of(rule), std::move(letters), std::move(answer), 0, 0, limit});
+  threads_->writer->push(dead_op{rule, std::move(letters), std::move(answer), 0, 0, limit});
 }
 
 void disk_spool::remove_dead_letters(const std::string& rule, uint64_t n,
                                      const dead_letter_count& counted, done answer) {
-  threads_->writer->push(dead_op{impl_->log_of(rule), {}, std::move(answer), n, counted.first});
+  threads_->writer->push(dead_op{rule, {}, std::move(answer), n, counted.first});
 }
 
 // Reads, and repairs the files if they are damaged.
@@ -307,9 +307,11 @@ clock::time_point disk_spool::impl::write(std::vector<write_op>& ops) {
       erase(*r, batch);
     } else if (auto* d = std::get_if<dead_op>(&ops[i])) {
       std::lock_guard lock(mutex);
-      d->log->dead->remove(d->remove, d->first, batch);
-      d->log->dead->add(d->letters, batch);
-      d->log->dead->trim(d->limit, batch);
+      if (const auto log = logs.find(d->rule); log != logs.end()) {
+        log->second.dead->remove(d->remove, d->first, batch);
+        log->second.dead->add(d->letters, batch);
+        log->second.dead->trim(d->limit, batch);
+      }
       durable = true;
     } else if (auto* m = std::get_if<meta_op>(&ops[i])) {
       if (std::string old;
@@ -451,14 +453,22 @@ dead_letter_count disk_spool::count_dead_letters(const std::string& rule) const 
   return at == impl_->logs.end() ? dead_letter_count{} : at->second.dead->count();
 }
 
+std::map<std::string, dead_letter_count> disk_spool::count_all_dead_letters() const {
+  std::map<std::string, dead_letter_count> all;
+  std::lock_guard lock(impl_->mutex);
+  for (const auto& [rule, log] : impl_->logs) all.emplace(rule, log.dead->count());
+  return all;
+}
+
 absl::StatusOr<std::vector<dead_letter>> disk_spool::list_dead_letters(const std::string& rule,
-                                                                       size_t max) const {
+                                                                       size_t max,
+                                                                       uint64_t from) const {
   auto open = impl_->db.lock_for_reading();
   if (!open.ok()) return open.status();
   std::lock_guard lock(impl_->mutex);
   auto at = impl_->logs.find(rule);
   if (at == impl_->logs.end()) return std::vector<dead_letter>{};
-  return at->second.dead->list(max);
+  return at->second.dead->list(max, from);
 }
 
 absl::StatusOr<commit_marks> disk_spool::load_marks(const std::string& consumer) const {

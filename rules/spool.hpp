@@ -117,7 +117,7 @@ class spool {
 
   // Every rule that was attached and not forgotten; may block.
   virtual absl::StatusOr<std::vector<std::string>> rules() const = 0;
-  // Once for each rule, before anything else that concerns the rule; may block.
+  // Once for each rule, before it adds entries or dead letters; may block.
   virtual absl::StatusOr<spool_state> attach(const std::string& rule) = 0;
   // The rule has ended, and may be attached again. Forgets it, except for its messages, dead
   // letters and commit marks; may block.
@@ -151,13 +151,17 @@ class spool {
                                    const dead_letter_count& counted, done answer) = 0;
   // In a shared spool it may lack the latest changes by other nodes.
   virtual dead_letter_count count_dead_letters(const std::string& rule) const = 0;
-  // The same with those changes; may block.
-  virtual absl::StatusOr<dead_letter_count> recount_dead_letters(const std::string& rule) {
-    return count_dead_letters(rule);
-  }
-  // The oldest first; may block.
+  // The same for all rules, including removed ones.
+  virtual std::map<std::string, dead_letter_count> count_all_dead_letters() const = 0;
+  // The oldest first, from the number `from` on. It may end early, but has at least one if there
+  // are any; may block.
   virtual absl::StatusOr<std::vector<dead_letter>> list_dead_letters(const std::string& rule,
-                                                                     size_t max) const = 0;
+                                                                     size_t max,
+                                                                     uint64_t from = 0) const = 0;
+  // Keeps other nodes from retrying the rule's dead letters, until they are released or this node
+  // is expelled. False: another node has them. After an error they need the release too. May block.
+  virtual absl::StatusOr<bool> claim_dead_letters(const std::string&) { return true; }
+  virtual void release_dead_letters(const std::string&) {}
 
   // As in commit_log. `consumer` names a rule with its connector, topic and group.
   virtual absl::StatusOr<commit_marks> load_marks(const std::string& consumer) const = 0;

@@ -36,7 +36,7 @@ struct remove_op {
   uint64_t from = 0;  // where it began, to go back to when the write fails
 };
 struct dead_op {
-  rule_log* log;
+  std::string rule;  // an operator can name one that is being detached
   std::vector<dead_letter> letters;
   spool::done answer;
   uint64_t remove = 0;  // so many, before it adds `letters`

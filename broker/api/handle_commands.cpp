@@ -28,14 +28,16 @@ response command_store_error(std::string_view why) {
 // Responds once: with the result, or with 503 when the store takes too long.
 class command_call {
  public:
-  command_call(respond done, std::chrono::milliseconds wait)
-      : wait_until(command::clock::now() + wait), done_(std::move(done)) {}
+  command_call(respond done, std::chrono::milliseconds wait, role caller)
+      : wait_until(command::clock::now() + wait),
+        shows_replies(may(caller, right::exchange)),
+        done_(std::move(done)) {}
 
   static std::shared_ptr<command_call> begin(const command_provider& p, const request& q,
                                              const respond& done, uint64_t wait_ms = 0) {
     constexpr std::chrono::seconds store_timeout{10};
     const std::chrono::milliseconds wait(wait_ms);
-    auto call = std::make_shared<command_call>(done, wait);
+    auto call = std::make_shared<command_call>(done, wait, q.by.is);
     p.after(wait + store_timeout, [weak = std::weak_ptr(call)] {
       if (const auto late = weak.lock())
         late->end(command_store_error("the command store did not respond in time"));
@@ -49,6 +51,7 @@ class command_call {
   }
 
   const command::clock::time_point wait_until;
+  const bool shows_replies;
   const command::abandon_flag ended = std::make_shared<std::atomic<bool>>(false);
   const command::abandon_flag wait_is_over = std::make_shared<std::atomic<bool>>(false);
 
@@ -56,11 +59,11 @@ class command_call {
   respond done_;
 };
 
-response command_response(const command::result& r, int status) {
+response command_response(const command::result& r, int status, bool with_reply) {
   switch (r.what) {
     case command::outcome::applied:
     case command::outcome::unchanged:
-      return {status, "application/json", command::to_json(r.record) + '\n'};
+      return {status, "application/json", command::to_json(r.record, with_reply) + '\n'};
     case command::outcome::not_found:
       return error_response(404, "the client has no command with this ID",
                             "a command is deleted commands.retention_s after its final state");
@@ -78,7 +81,9 @@ response command_response(const command::result& r, int status) {
 void await_command(command::service& s, const std::string& client_id, const std::string& id,
                    const std::shared_ptr<command_call>& call, int status) {
   s.run({client_id, id, command::query{},
-         [call, status](const command::result& r) { call->end(command_response(r, status)); },
+         [call, status](const command::result& r) {
+           call->end(command_response(r, status, call->shows_replies));
+         },
          call->wait_is_over, call->wait_until});
 }
 
@@ -121,7 +126,7 @@ void put_command(const command_provider& p, const request& q, const respond& don
         const bool is_stored =
             r.what == command::outcome::applied || r.what == command::outcome::unchanged;
         if (!is_stored || wait_ms == 0 || is_final(r.record))
-          return call->end(command_response(r, status));
+          return call->end(command_response(r, status, call->shows_replies));
         await_command(*s, r.record.client_id(), r.record.id(), call, status);
       });
 }
@@ -136,7 +141,7 @@ void cancel_command(const command_provider& p, const request& q, const respond& 
   const auto call = command_call::begin(p, q, done);
   const auto cancelled = [call](const command::result& r) {
     if (r.what != command::outcome::conflict)
-      return call->end(command_response(r, is_final(r.record) ? 200 : 202));
+      return call->end(command_response(r, is_final(r.record) ? 200 : 202, call->shows_replies));
     call->end(error_response(409,
                              "the command is " + std::string(command::name_of(r.record.state())),
                              "only a queued or sent command can be cancelled"));
@@ -146,12 +151,12 @@ void cancel_command(const command_provider& p, const request& q, const respond& 
 }
 
 // `found` has one more than `most` if there is a further page.
-response command_page(const std::vector<command::Record>& found, size_t most) {
+response command_page(const std::vector<command::Record>& found, size_t most, bool with_replies) {
   constexpr size_t page_bytes_max = 4 << 20;
   std::string json = R"({"commands":[)";
   size_t shown = 0;
   for (; shown < std::min(most, found.size()) && json.size() < page_bytes_max; ++shown)
-    json.append(shown > 0 ? "," : "").append(command::to_json(found[shown]));
+    json.append(shown > 0 ? "," : "").append(command::to_json(found[shown], with_replies));
   const std::string next = shown < found.size() ? std::to_string(found[shown].number()) : "";
   return {200, "application/json", json + R"(],"next":")" + next + "\"}\n"};
 }
@@ -165,21 +170,22 @@ void list_commands(const command_provider& p, const request& q, const respond& d
     return done(error_response(400, bad_command_cursor));
   p.commands->list(std::move(page),
                    [call = command_call::begin(p, q, done), most](const auto& found) {
-                     call->end(found.ok() ? command_page(*found, most)
+                     call->end(found.ok() ? command_page(*found, most, call->shows_replies)
                                           : try_again(std::string(found.status().message())));
                    });
 }
 
+// Those of stored commands.
 std::string command_state_names() {
   std::string all;
-  for (int i = 0; i < command::Record::State_ARRAYSIZE; ++i)
+  for (int i = 0; i < command::Record::INVALID; ++i)
     all.append(i > 0 ? ", " : "").append(command::name_of(static_cast<command::Record::State>(i)));
   return all;
 }
 
 std::optional<std::string> parse_command_state(argument& a) {
   if (a.text.empty()) return {};
-  for (int i = 0; i < command::Record::State_ARRAYSIZE; ++i) {
+  for (int i = 0; i < command::Record::INVALID; ++i) {
     const auto state = static_cast<command::Record::State>(i);
     a.number = state;
     if (command::name_of(state) == a.text) return {};
@@ -187,12 +193,13 @@ std::optional<std::string> parse_command_state(argument& a) {
   return "must be one of " + command_state_names();
 }
 
-response command_search_response(const absl::StatusOr<command::search_page>& page) {
+response command_search_response(const absl::StatusOr<command::search_page>& page,
+                                 bool with_replies) {
   if (absl::IsInvalidArgument(page.status())) return error_response(400, bad_command_cursor);
   if (!page.ok()) return try_again(std::string(page.status().message()));
   std::string json = R"({"commands":[)";
   for (const command::Record& r : page->records)
-    json.append(json.back() == '[' ? "" : ",").append(command::to_json(r));
+    json.append(json.back() == '[' ? "" : ",").append(command::to_json(r, with_replies));
   return {200, "application/json",
           json + R"(],"next":")" + absl::WebSafeBase64Escape(page->next) + "\"}\n"};
 }
@@ -206,7 +213,7 @@ void search_commands(const command_provider& p, const request& q, const respond&
     return done(error_response(400, bad_command_cursor));
   command::search(*p.commands, std::move(wanted),
                   [call = command_call::begin(p, q, done)](const auto& page) {
-                    call->end(command_search_response(page));
+                    call->end(command_search_response(page, call->shows_replies));
                   });
 }
 
@@ -217,12 +224,12 @@ void add_commands(router& to, const std::shared_ptr<const command_provider>& p) 
                               .description = "One of " + command_state_names() + '.',
                               .parse = parse_command_state};
   router r;
-  r.add("GET", "/api/v1/commands", right::exchange, with(p, search_commands))
+  r.add("GET", "/api/v1/commands", right::track, with(p, search_commands))
       .describe<CommandList>("The commands of all clients, grouped by client.")
       .query({state, param::text("commandId").about("Only commands with this ID."),
               param::boolean("open").about("Only open commands, or with false only final ones."),
               param::page_size(), param::cursor()});
-  r.add("GET", "/api/v1/clients/{id}/commands", right::exchange, with(p, list_commands))
+  r.add("GET", "/api/v1/clients/{id}/commands", right::track, with(p, list_commands))
       .describe<CommandList>("The commands of a client, oldest first.")
       .query({param::boolean("open").about("Only open commands, or with false only final ones."),
               param::page_size(), param::cursor()});
@@ -231,7 +238,7 @@ void add_commands(router& to, const std::shared_ptr<const command_provider>& p) 
                          {201, 200})
       .body<CommandRequest>("topic, and either payload or payloadBase64")
       .query({param::wait_ms(command_wait_ms_max)});
-  r.add("GET", "/api/v1/clients/{id}/commands/{commandId}", right::exchange, with(p, get_command))
+  r.add("GET", "/api/v1/clients/{id}/commands/{commandId}", right::track, with(p, get_command))
       .describe<Command>("One command; wait awaits its final state.")
       .query({param::wait_ms(command_wait_ms_max)});
   r.add("DELETE", "/api/v1/clients/{id}/commands/{commandId}", right::exchange,

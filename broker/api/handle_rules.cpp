@@ -1,4 +1,6 @@
 // Rules: what they do, and the messages that they could not hand on.
+#include <absl/strings/numbers.h>
+
 #include <algorithm>
 #include <array>
 #include <map>
@@ -108,10 +110,14 @@ void add_rules_of_node(const Rules& node, Rules& to, bool shared_dead_letters) {
   std::map<std::string, Rule*> known;
   for (Rule& r : *to.mutable_rules()) known[r.id()] = &r;
   for (const Rule& r : node.rules()) {
-    if (const auto at = known.find(r.id()); at != known.end())
-      add_figures(r, *at->second, shared_dead_letters);
-    else
+    if (const auto at = known.find(r.id()); at != known.end()) {
+      // A node that has only the rule's leftovers does not know its definition.
+      Rule other = r;
+      if (at->second->type().empty()) at->second->Swap(&other);
+      add_figures(other, *at->second, shared_dead_letters);
+    } else {
       *to.add_rules() = r;
+    }
   }
 }
 
@@ -176,16 +182,18 @@ void fill(const rules::dead_letter& from, DeadLetter& to) {
   set_body(m.payload, to);
 }
 
-response show_letters(const absl::StatusOr<std::vector<rules::dead_letter>>& letters,
-                      bool with_payloads = false) {
-  if (!letters.ok()) {
-    const std::string why(letters.status().message());
-    return absl::IsNotFound(letters.status())
-               ? error_response(404, why, "GET /api/v1/rules lists them")
-               : error_response(503, why, "try again");
-  }
+response dead_letter_error(const absl::Status& s) {
+  const std::string why(s.message());
+  if (absl::IsNotFound(s)) return error_response(404, why, "GET /api/v1/rules lists them");
+  if (absl::IsFailedPrecondition(s)) return error_response(409, why, "you can delete them instead");
+  return error_response(503, why, "try again");
+}
+
+response show_letters(const absl::StatusOr<rules::dead_letter_page>& page, bool with_payloads) {
+  if (!page.ok()) return dead_letter_error(page.status());
   DeadLetters out;
-  for (const auto& l : *letters) {
+  if (page->next) out.set_next(std::to_string(*page->next));
+  for (const auto& l : page->letters) {
     DeadLetter& shown = *out.add_dead_letters();
     fill(l, shown);
     if (with_payloads) continue;
@@ -196,9 +204,7 @@ response show_letters(const absl::StatusOr<std::vector<rules::dead_letter>>& let
 }
 
 response counted(const absl::StatusOr<size_t>& letters) {
-  if (absl::IsFailedPrecondition(letters.status()))
-    return error_response(409, std::string(letters.status().message()), "delete them instead");
-  if (!letters.ok()) return show_letters(letters.status());
+  if (!letters.ok()) return dead_letter_error(letters.status());
   return count_response(static_cast<uint32_t>(*letters));
 }
 
@@ -226,10 +232,15 @@ void delete_dead_letters(const rule_provider& p, const request& r, const respond
 }
 
 void list_dead_letters(const rule_provider& p, const request& r, const respond& done) {
-  p.dead_letters(r.parameters.at("id"), r.number("max"),
-                 [done, with_payloads = r.by.is != role::viewer](const auto& letters) {
-                   done(show_letters(letters, with_payloads));
-                 });
+  const bool with_payloads = r.by.is != role::viewer;
+  rules::dead_letter_query q{
+      .most = r.number("max"), .text = r.text("contains"), .searches_payloads = with_payloads};
+  if (const std::string& from = r.text("from");
+      !from.empty() && (!absl::SimpleAtoi(from, &q.from) || q.from > uint64_t{INT64_MAX}))
+    return done(error_response(400, "from must be the value of next in an earlier response"));
+  p.dead_letters(r.parameters.at("id"), q, [done, with_payloads](const auto& page) {
+    done(show_letters(page, with_payloads));
+  });
 }
 
 }  // namespace
@@ -253,7 +264,9 @@ void add_rules(router& r, const std::shared_ptr<const rule_provider>& p) {
       .describe<Done>("Deletes dead letters.");
   r.add("GET", "/api/v1/rules/{id}/dead-letters", right::read, with(p, list_dead_letters))
       .describe<DeadLetters>("Messages that a rule could not deliver. A viewer gets no payloads.")
-      .query({param::page_size()});
+      .query(
+          {param::text("contains").about("Searches reasons, topics, IDs, properties and payloads."),
+           param::page_size(), param::cursor()});
 }
 
 }  // namespace dunlin::api

@@ -119,9 +119,9 @@ struct trace_provider : virtual cluster_provider {
 struct rule_provider : virtual cluster_provider, config_provider {
   // In the order of the configuration, also when a rule does not answer.
   std::function<void(std::function<void(std::vector<rules::rule_status>)>)> rule_statuses;
-  // The oldest `max` dead letters of a rule. NOT_FOUND: there is no such rule.
-  std::function<void(const std::string& rule, size_t max,
-                     std::function<void(absl::StatusOr<std::vector<rules::dead_letter>>)>)>
+  // The oldest first. NOT_FOUND: there is no such rule, and none has left dead letters.
+  std::function<void(const std::string& rule, const rules::dead_letter_query&,
+                     std::function<void(absl::StatusOr<rules::dead_letter_page>)>)>
       dead_letters;
   // Give dead letters back to where they came from, or delete them. They answer how many.
   using letters_done = std::function<void(absl::StatusOr<size_t>)>;

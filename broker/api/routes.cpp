@@ -18,7 +18,7 @@ std::string first_role(right needed) {
   return needed == right::none ? "anybody"
          : needed >= right::administer
              ? "admin"
-             : to_string(needed == right::read ? role::viewer : role::operator_);
+             : to_string(may(role::viewer, needed) ? role::viewer : role::operator_);
 }
 
 Index make_index(const std::vector<route>& all, const provider& p, const catalog_calls& calls,

@@ -110,11 +110,13 @@ void look_at(const Database& d, Troubles& to) {
 void look_at(const Rule& r, Troubles& to) {
   if (const auto n = static_cast<uint64_t>(r.dead_letters_kept()))
     add(to, "rule " + r.id(), "rule " + r.id() + " has dead letters: " + std::to_string(n),
-        "the rule's page in the console shows why, and lets you retry or delete them");
+        "`dunlin dead-letters` or the rule's page in the console shows why, and lets you retry or "
+        "delete them");
   if (r.dropping())
     add(to, "rule " + r.id(), "rule " + r.id() + " drops messages: its spool is full",
         full_spool_hint);
   if (r.state() == "running" || r.state() == "paused" || r.state() == "standby") return;
+  if (r.state() == "removed" && r.lag() == 0) return;  // it has only dead letters
   const std::string why = r.last_error().empty() ? "" : ": " + r.last_error();
   add(to, "rule " + r.id(), "rule " + r.id() + " is " + r.state() + why, "");
 }

@@ -79,6 +79,7 @@ void add_client_commands(command_line& c);
 void add_retained_commands(command_line& c);
 void add_share_commands(command_line& c);
 void add_rule_commands(command_line& c);
+void add_dead_letter_commands(command_line& c);
 void add_queue_commands(command_line& c);
 void add_ban_commands(command_line& c);
 void add_access_commands(command_line& c);

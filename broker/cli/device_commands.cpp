@@ -19,7 +19,7 @@ struct command_options {
   uint32_t expiry_s = 0, wait_s = 0;
   uint32_t attempts_max = 0;
   std::optional<std::string> user;
-  bool only_open = false;
+  bool only_open = false, all = false;
   std::string state;
   uint32_t listed_max = 1000;
   fleet_options fleet;
@@ -125,16 +125,6 @@ int cancel_command(const node_command& c, const command_options& o) {
   return ok;
 }
 
-int check_and_cancel(const node_command& c, const command_options& o, const CLI::App& cancel) {
-  const size_t arguments = cancel.count("CLIENT") + cancel.count("ID") + cancel.count("--id");
-  if (cancel.count("--clients") == 0)
-    return arguments == 2 ? cancel_command(c, o) : usage_error("CLIENT and ID are required");
-  const std::string& id = cancel.count("--id") > 0 ? o.id : o.client;
-  if (arguments != 1 || id.empty() || o.fleet.file.empty())
-    return usage_error("write --clients FILE --id ID, without a CLIENT");
-  return o.fleet.dry_run ? show_fleet(c, o.fleet) : cancel_for_fleet(c, o.fleet, id);
-}
-
 // Reads all pages, or the first `most` commands. False: it has printed an error.
 bool read_command_pages(const node_command& c, const std::string& path, int64_t most,
                         api::CommandList& all) {
@@ -149,6 +139,28 @@ bool read_command_pages(const node_command& c, const std::string& path, int64_t 
     all.MergeFrom(page);
   } while (!all.next().empty() && all.commands_size() < most);
   return true;
+}
+
+int cancel_open_commands(const node_command& c, const command_options& o) {
+  const std::string path = o.client.empty() ? "/api/v1/commands" : o.list_path();
+  api::CommandList open;
+  if (!read_command_pages(c, path + "?open=true&", INT64_MAX, open)) return failed;
+  return cancel_listed(c, o.fleet, open);
+}
+
+int check_and_cancel(const node_command& c, const command_options& o, const CLI::App& cancel) {
+  const size_t arguments = cancel.count("CLIENT") + cancel.count("ID") + cancel.count("--id");
+  if (o.all) {
+    if (arguments != (o.client.empty() ? 0u : 1u))  // such as an unset variable for CLIENT
+      return usage_error("write --all alone, or with one CLIENT");
+    return cancel_open_commands(c, o);
+  }
+  if (cancel.count("--clients") == 0)
+    return arguments == 2 ? cancel_command(c, o) : usage_error("CLIENT and ID are required");
+  const std::string& id = cancel.count("--id") > 0 ? o.id : o.client;
+  if (arguments != 1 || id.empty() || o.fleet.file.empty())
+    return usage_error("write --clients FILE --id ID, without a CLIENT");
+  return o.fleet.dry_run ? show_fleet(c, o.fleet) : cancel_for_fleet(c, o.fleet, id);
 }
 
 int list_stored_commands(const node_command& c, const command_options& o) {
@@ -223,6 +235,8 @@ void add_commands_for_devices(command_line& c) {
   add_client_selection(cancel, *o);
   cancel.add_option("ID", o->id, "the command ID");
   cancel.add_option("--id", o->id, "the command ID, in place of the argument");
+  cancel.add_flag("--all", o->all, "all queued and sent commands, or those of CLIENT")
+      ->excludes("--clients");
   add_command_filters(list, *o);
   list.add_flag("--open", o->only_open, "only commands that have no final state yet");
   send.add_option("TOPIC", o->topic,

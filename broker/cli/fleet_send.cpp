@@ -67,6 +67,12 @@ class fleet_run {
     for (std::string& client : clients) targets_.push_back({std::move(client)});
   }
 
+  fleet_run(const node_command& node, const api::CommandList& all, size_t parallel)
+      : node_(node), parallel_(parallel) {
+    for (const api::Command& c : all.commands())
+      if (c.state() != "awaiting_reply") targets_.push_back({c.client_id(), c.command_id()});
+  }
+
   void submit(api::CommandRequest request, bool has_own_topics) {
     request.set_keep_until_deadline(true);
     if (!has_own_topics) return change_all("PUT", same_body(api::to_request_json(request)));
@@ -98,7 +104,8 @@ class fleet_run {
 
   int report(const std::function<bool(const std::string& state)>& is_success) const {
     bool succeeded = !stopped_ && refusals_ == 0;
-    std::vector<row> rows{{"state", "clients"}};
+    const char* unit = id_.empty() ? "commands" : "clients";
+    std::vector<row> rows{{"state", unit}};
     std::vector<json_object> states;
     for (const auto& [outcome, count] : counts()) {
       const auto& [state, reason] = outcome;
@@ -107,12 +114,13 @@ class fleet_run {
       states.emplace_back().text("state", state).text("reason", reason).count("count", count);
     }
     json_object json;
-    json.text("commandId", id_).count("clients", targets_.size());
+    if (!id_.empty()) json.text("commandId", id_);
+    json.count(unit, targets_.size());
     if (!is_cancelling_) json.count("repeated", repeated_);
     if (repeated_ > 0)
       std::cerr << repeated_ << " of " << targets_.size() << " already had this command\n";
     if (stopped_)
-      std::cerr << "Stopped early. Repeat the run with the same --id"
+      std::cerr << "Stopped early. Repeat the run" << (id_.empty() ? "" : " with the same --id")
                 << (is_cancelling_ ? ".\n" : "; it skips stored commands.\n");
     std::cout << (node_.json ? json.objects("states", states).line() : table(rows));
     return succeeded ? ok : failed;
@@ -125,6 +133,7 @@ class fleet_run {
   enum class phase : uint8_t { unsubmitted, open, ended };
   struct target {
     std::string client;
+    std::string id = {};  // empty: that of the run
     std::string state = "not_submitted", reason = {};
     phase is = phase::unsubmitted;
   };
@@ -140,7 +149,7 @@ class fleet_run {
 
   std::string path_of(const target& t) const {
     return "/api/v1/clients/" + api::percent_encode(t.client) + "/commands/" +
-           api::percent_encode(id_);
+           api::percent_encode(t.id.empty() ? id_ : t.id);
   }
 
   std::deque<size_t> in_phase(phase p) const {
@@ -213,6 +222,7 @@ class fleet_run {
   }
 
   void change_all(const std::string& method, const body_maker& body) {
+    if (targets_.empty()) return;
     // The first request goes alone. It finds the API key, and errors that all others would share.
     target& first = targets_[in_phase(phase::unsubmitted).front()];
     const auto reply = ask(node_, method, path_of(first), body(first.client));
@@ -263,7 +273,7 @@ class fleet_run {
   }
 
   const node_command& node_;
-  const std::string id_;
+  const std::string id_;  // empty: each target has its own
   const size_t parallel_;
   std::vector<target> targets_;
   size_t repeated_ = 0, refusals_ = 0;
@@ -299,6 +309,12 @@ int cancel_for_fleet(const node_command& c, const fleet_options& o, const std::s
     std::cerr << "none of these clients has the command " << printable(id)
               << ". Hint: dunlin commands list --open\n";
   return run.report([is_known](const std::string&) { return is_known; });
+}
+
+int cancel_listed(const node_command& c, const fleet_options& o, const api::CommandList& all) {
+  fleet_run run(c, all, o.parallel);
+  run.cancel();
+  return run.report([](const std::string& state) { return state != "not_cancelled"; });
 }
 
 int show_fleet(const node_command& c, const fleet_options& o, const api::CommandRequest& request) {

@@ -1,5 +1,6 @@
 // `dunlin commands send` and `cancel` with --clients FILE: one request for each client, all with
 // the same command ID. That ID makes a repetition safe, so a run keeps no state.
+// `cancel --all` makes the same requests for a list of commands.
 #pragma once
 
 #include <chrono>
@@ -23,6 +24,9 @@ int send_to_fleet(const node_command& c, const fleet_options& o, const std::stri
 
 // The same for a cancellation. It succeeds if a client has the command, and none will be sent it.
 int cancel_for_fleet(const node_command& c, const fleet_options& o, const std::string& id);
+
+// Cancels those that are queued or sent. It succeeds if none will be sent any more.
+int cancel_listed(const node_command& c, const fleet_options& o, const api::CommandList& all);
 
 // For --dry-run: prints the client IDs, and checks them against the topics of `request`.
 int show_fleet(const node_command& c, const fleet_options& o,

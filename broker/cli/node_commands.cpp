@@ -230,6 +230,7 @@ void add_node_commands(command_line& c) {
         "check whether a running node accepts clients; the exit code is 1 if it does not",
         show_health);
   add_rule_commands(c);
+  add_dead_letter_commands(c);
   const auto pid = std::make_shared<pid_t>(0);
   c.ask(c.top(), "reload",
         "make a running node reload its configuration file, and print what changed",

@@ -11,7 +11,7 @@ std::string explain(const operation& o, const result& r, const snapshot& from) {
   if (!s) return {};
   switch (r.what) {
     case outcome::invalid:
-      return s->over_limit;
+      return s->fault;
     case outcome::conflict:
       return "the client has a command with this ID and other content";
     case outcome::too_old:

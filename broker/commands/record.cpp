@@ -40,8 +40,8 @@ void add_reply(std::string& json, const Reply& r) {
 
 std::string_view name_of(Record::State s) {
   static constexpr std::string_view names[Record::State_ARRAYSIZE] = {
-      "queued",  "sent",      "awaiting_reply", "acknowledged", "replied",    "rejected",
-      "expired", "cancelled", "replaced",       "dropped",      "unconfirmed"};
+      "queued",  "sent",      "awaiting_reply", "acknowledged", "replied",     "rejected",
+      "expired", "cancelled", "replaced",       "dropped",      "unconfirmed", "invalid"};
   return names[s];
 }
 
@@ -51,9 +51,9 @@ int64_t stored_bytes(const Record& r) {
          (is_deliverable(r) ? r.content_bytes() : 0);
 }
 
-std::string to_json(const Record& r) {
+std::string to_json(const Record& r, bool with_reply) {
   std::string json = "{";
-  add_text(json, "commandId", r.id());
+  add_text(json, r.id_is_refused() ? "refusedCommandId" : "commandId", r.id());
   add_text(json, "clientId", r.client_id());
   add_text(json, "topic", r.topic());
   add_text(json, "key", r.key());
@@ -64,7 +64,7 @@ std::string to_json(const Record& r) {
                   r.expires_ms(), R"(,"sentMs":)", r.sent_ms(), R"(,"finishedMs":)",
                   r.finished_ms());
   add_text(json, "replacedBy", r.replaced_by());
-  if (r.has_reply()) add_reply(json, r.reply());
+  if (with_reply && r.has_reply()) add_reply(json, r.reply());
   return json + '}';
 }
 

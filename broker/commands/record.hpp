@@ -19,7 +19,7 @@ std::string_view name_of(Record::State s);  // as in the API: "awaiting_reply"
 int64_t stored_bytes(const Record& r);
 
 // A Command of proto/api.proto: the body of responses, and the payload of the receipt.
-std::string to_json(const Record& r);
+std::string to_json(const Record& r, bool with_reply = true);
 std::string receipt_topic(const Record& r);
 
 }  // namespace dunlin::command

@@ -22,6 +22,13 @@ bool is_topic(std::string_view s) {
          !s.starts_with('$');
 }
 
+std::optional<requirement> parse_requirement(std::string_view s) {
+  if (s.empty() || s == "session") return requirement::session;
+  if (s == "connection") return requirement::connection;
+  if (s == "nothing") return requirement::nothing;
+  return std::nullopt;
+}
+
 // Null: the request is valid.
 const char* error_in(const request& r) {
   constexpr size_t id_bytes_max = 320;
@@ -41,14 +48,8 @@ const char* error_in(const request& r) {
       return "properties has a name or value that is not a valid MQTT string";
     if (name == id_property) return "properties must not contain dunlinCommandId: the node sets it";
   }
+  if (!parse_requirement(r.requirement)) return "requires must be session, connection or nothing";
   return nullptr;
-}
-
-std::optional<requirement> parse_requirement(std::string_view s) {
-  if (s.empty() || s == "session") return requirement::session;
-  if (s == "connection") return requirement::connection;
-  if (s == "nothing") return requirement::nothing;
-  return std::nullopt;
 }
 
 // Without the trace context, which differs between the attempts of one request.
@@ -86,18 +87,20 @@ std::string encode_properties(const request& r) {
 
 absl::StatusOr<submission> prepare(request r, const proto::Commands& settings,
                                    const proto::Limits& limits) {
-  if (const char* error = error_in(r)) return absl::InvalidArgumentError(error);
-  const auto needs = parse_requirement(r.requirement);
-  if (!needs) return absl::InvalidArgumentError("requires must be session, connection or nothing");
+  const char* error = r.fault && !r.fault->empty() ? r.fault->c_str() : error_in(r);
+  // It has no digest, so it conflicts with any record.
+  if (error && r.fault) return submission{.born_ms = r.born_ms, .fault = error};
+  if (error) return absl::InvalidArgumentError(error);
+  const requirement needs = *parse_requirement(r.requirement);
 
-  submission s{.needs = *needs,
+  submission s{.needs = needs,
                .expiry_s = r.expiry_s != 0 ? r.expiry_s : settings.expiry_s(),
                .born_ms = r.born_ms,
                .can_wait = r.can_wait};
   s.record.set_client_id(r.client_id);
   s.record.set_id(r.id);
   s.record.set_topic(r.topic);
-  s.record.set_digest(digest_of(r, *needs));
+  s.record.set_digest(digest_of(r, needs));
   if (!r.key.empty()) s.record.set_key(r.key);
   if (!r.response_topic.empty()) s.record.set_wants_reply(true);
   if (r.attempts_max) s.record.set_attempts_max(*r.attempts_max);
@@ -118,12 +121,11 @@ absl::StatusOr<submission> prepare(request r, const proto::Commands& settings,
   s.record.set_content_bytes(static_cast<uint32_t>(s.content.size()));
 
   if (s.expiry_s > settings.expiry_max_s())
-    s.over_limit =
-        absl::StrCat("expiryS is over commands.expiry_max_s (", settings.expiry_max_s(), ")");
+    s.fault = absl::StrCat("expiryS is over commands.expiry_max_s (", settings.expiry_max_s(), ")");
   else if (std::max(r.topic.size(), r.response_topic.size()) > limits.topic_bytes_max())
-    s.over_limit = "topic or responseTopic is over limits.topic_bytes_max";
+    s.fault = "topic or responseTopic is over limits.topic_bytes_max";
   else if (s.content.size() + r.topic.size() > limits.packet_bytes_max())
-    s.over_limit = "payload and properties are over limits.packet_bytes_max";
+    s.fault = "payload and properties are over limits.packet_bytes_max";
   return s;
 }
 

@@ -28,6 +28,9 @@ struct request {
   std::string route = {};  // as in Content
   int64_t born_ms = 0;     // when it entered the queue; its expiry counts from then
   bool can_wait = false;   // for room in the client's queue
+  // Why the rule could not read it; empty: it could. If set, an invalid request is still submitted,
+  // to learn whether its ID is in use.
+  std::optional<std::string> fault = {};
 };
 
 enum class requirement : uint8_t { session, connection, nothing };
@@ -39,8 +42,8 @@ struct submission {
   uint32_t expiry_s = 0;
   int64_t born_ms = 0;
   bool can_wait = false;
-  // A configured limit that it exceeds. That rejects only a new command, and not a repetition.
-  std::string over_limit = {};
+  // Why it cannot become a new command. A repetition may exceed a limit that was lowered since.
+  std::string fault = {};
 };
 
 // InvalidArgument names the field.

@@ -124,8 +124,8 @@ std::string_view make_room(client_state& c, const Record& r, requirement needs, 
 
 outcome create(client_state& c, const submission& s, const context& x) {
   const int64_t born_ms = s.born_ms > 0 ? std::min(s.born_ms, x.now_ms) : x.now_ms;
-  if (!s.over_limit.empty()) return outcome::invalid;
   if (x.now_ms - born_ms >= retention_ms(x)) return outcome::too_old;
+  if (!s.fault.empty()) return outcome::invalid;
   if (x.is_full) return outcome::full;
   if (s.can_wait && c.is_busy) return outcome::busy;
   const bool is_excess = s.can_wait && c.session.connected &&

@@ -112,7 +112,7 @@ enum class outcome : uint8_t {
   unchanged,  // a query, or a repetition
   not_found,
   conflict,  // the record's content or state does not allow it
-  invalid,   // submission::over_limit
+  invalid,   // submission::fault
   too_old,   // it may have had a record that is deleted by now
   full,
   busy,     // submission::can_wait: the client's queue is full, but it makes progress

@@ -10,6 +10,7 @@
 #include "broker/session/command_link.hpp"
 #include "broker/session/ownership/registry.hpp"
 #include "rules/definition.hpp"
+#include "rules/errors.hpp"
 #include "rules/record.hpp"
 #include "rules/trace_context.hpp"
 #include "runtime/spawn_function.hpp"
@@ -43,6 +44,27 @@ absl::StatusOr<std::vector<command::session_info>> describe_local_sessions(
   if (future.wait_for(std::chrono::seconds(5)) != std::future_status::ready)
     return absl::UnavailableError("the sessions did not respond in time");
   return future.get();
+}
+
+rules::store receipt_batch(std::span<const command::Record> all) {
+  rules::store batch{{}, static_cast<uint32_t>(all.size())};
+  for (const command::Record& r : all) {
+    const std::string topic = receipt_topic(r), payload = to_json(r);
+    rules::device_message m;
+    m.topic = topic;
+    m.payload = payload;
+    m.client_id = r.client_id();
+    m.qos = 1;
+    m.born_ms = r.finished_ms();
+    m.content_type = "application/json";
+    const std::pair<std::string_view, std::string_view> context[] = {
+        {"traceparent", r.traceparent()}, {"tracestate", r.tracestate()}};
+    rules::for_each_trace_field(context, [&m](std::string_view name, std::string_view value) {
+      m.user_properties.emplace_back(name, value);
+    });
+    rules::append_record(m, batch.records);
+  }
+  return batch;
 }
 
 }  // namespace
@@ -99,23 +121,32 @@ std::vector<command::receipt_rule> command_port::receipt_rules() const {
 
 void command_port::send_receipts(const std::string& rule, std::span<const command::Record> all,
                                  std::function<void()> spooled) {
-  rules::store batch{{}, static_cast<uint32_t>(all.size())};
-  for (const command::Record& r : all) {
-    const std::string topic = receipt_topic(r), payload = to_json(r);
-    rules::device_message m;
-    m.topic = topic;
-    m.payload = payload;
-    m.client_id = r.client_id();
-    m.qos = 1;
-    m.born_ms = r.finished_ms();
-    m.content_type = "application/json";
-    const std::pair<std::string_view, std::string_view> context[] = {
-        {"traceparent", r.traceparent()}, {"tracestate", r.tracestate()}};
-    rules::for_each_trace_field(context, [&m](std::string_view name, std::string_view value) {
-      m.user_properties.emplace_back(name, value);
-    });
-    rules::append_record(m, batch.records);
+  give_to_rule(rule, receipt_batch(all), std::move(spooled));  // the sweep repeats them if it fails
+}
+
+// Nothing else keeps these receipts, so a full spool takes them too, unless its rule drops.
+void command_port::send_unstored(std::vector<command::Record> all, std::function<void(bool)> done) {
+  const auto records = std::make_shared<const std::vector<command::Record>>(std::move(all));
+  const auto lacking = std::make_shared<std::atomic<size_t>>(0);
+  const completion_guard answered([this, records, lacking, done = std::move(done)] {
+    if (*lacking > 0) return done(false);
+    for (const command::Record& r : *records) observe(command::event::finished, r);
+    done(true);
+  });
+  for (const command::receipt_rule& rule : receipt_rules()) {
+    std::vector<command::Record> owed;
+    std::ranges::copy_if(*records, std::back_inserter(owed),
+                         [&rule](const command::Record& r) { return rule.is_owed(r); });
+    if (owed.empty()) continue;
+    rules::store batch = receipt_batch(owed);
+    batch.may_overfill = batch.may_drop = true;
+    ++*lacking;
+    give_to_rule(rule.id, std::move(batch), [answered, lacking] { --*lacking; });
   }
+}
+
+void command_port::give_to_rule(const std::string& rule, rules::store batch,
+                                std::function<void()> spooled) {
   const std::lock_guard lock(mutex_);
   const auto found = actors_.find(rule);
   if (found == actors_.end()) return;
@@ -123,7 +154,11 @@ void command_port::send_receipts(const std::string& rule, std::span<const comman
                                   spooled = std::move(spooled)](function_actor* self) mutable {
     self->request(to, std::chrono::seconds(30), std::move(batch))
         .then([spooled](const rules::stored&) { spooled(); },
-              [](const caf::error&) {});  // they stay owed, and the sweep repeats them
+              [spooled](const caf::error& e) {
+                if (e.category() == rules::error_category &&
+                    static_cast<rules::ec>(e.code()) == rules::ec::dropped)
+                  spooled();
+              });
   });
 }
 

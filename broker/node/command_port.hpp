@@ -26,6 +26,9 @@ class command_port final : private command::host {
   void start();
   // The clients have gone, and the rules still run.
   void drain();
+  // Sends the receipts of commands that have no record in the store, and adds them to the history.
+  // `done` gets false, on any thread, if a matching rule has not taken them.
+  void send_unstored(std::vector<command::Record> all, std::function<void(bool)> done);
   std::string metrics() const;
 
  private:
@@ -38,6 +41,8 @@ class command_port final : private command::host {
   void offer_to_session(std::shared_ptr<const command::offer> o) override;
   void wake_node(int32_t id, std::vector<std::string> client_ids) override;
   void observe(command::event what, const command::Record& r) override;
+  // Calls `spooled` only if the rule has taken them, or has dropped them as `batch` allows.
+  void give_to_rule(const std::string& rule, rules::store batch, std::function<void()> spooled);
 
   node& node_;
   postgresql::database* database_ = nullptr;

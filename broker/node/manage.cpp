@@ -80,8 +80,8 @@ operate::published to_result(const rules::injected& i) {
 
 void provide_rules(api::provider& p, backend& b) {
   p.rule_statuses = [&b](auto done) { b.describe_rules(std::move(done)); };
-  p.dead_letters = [&b](const std::string& rule, size_t max, auto done) {
-    b.list_dead_letters(rule, max, std::move(done));
+  p.dead_letters = [&b](const std::string& rule, const auto& query, auto done) {
+    b.list_dead_letters(rule, query, std::move(done));
   };
   p.retry_dead_letters = [&b](const std::string& rule, size_t max, auto done) {
     b.retry_dead_letters(rule, max, std::move(done));

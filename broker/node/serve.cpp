@@ -43,6 +43,7 @@
 #include "broker/node/drain.hpp"
 #include "broker/node/guard_hooks.hpp"
 #include "broker/node/identity/catalog_service.hpp"
+#include "broker/node/inbound_commands.hpp"
 #include "broker/node/last_wills.hpp"
 #include "broker/node/manage.hpp"
 #include "broker/node/node.hpp"
@@ -171,6 +172,7 @@ absl::Status service::start() {
   node_.start_core();
   node_.restore_sessions();
   backend_.emplace(config_, node_.context(), node_.system(), node_.ingress(),
+                   make_command_sink(node_.context().commands, commands_),
                    database_ ? database_->shared_spool() : nullptr);
   node_.listeners().serve_backends(
       [this](const auto& c, const auto& l) { return backend_->serve(c, l); });

@@ -3,8 +3,8 @@
 //   command_batch b = take_commands(messages, rule);  // sort_out() gets the other messages
 //   verdict v = settle(b, results, rule, now_ms);     // `b` keeps those that have to wait
 //
-// Only a removed rule gives a command back to the queue: it could return after a newer one, and
-// replace it.
+// Only a removed rule gives a valid command back to the queue: it could return after a newer one,
+// and replace it.
 #pragma once
 
 #include "rules/command_sink.hpp"
@@ -19,7 +19,7 @@ struct command_batch {
   int64_t device_backlog = 0;                  // of the command_result with that error
 };
 
-// Also takes expired ones, which need a receipt.
+// Also takes expired ones, which need a receipt, and invalid ones, whose IDs may be in use.
 command_batch take_commands(std::vector<queue_message>& messages, const proto::Rule& r);
 
 // The pause before the rule submits a batch again that waits for a device. The device must not run

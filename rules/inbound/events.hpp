@@ -50,6 +50,11 @@ struct dead_letters_written {
   absl::Status status;
   dead_letter_count size;
 };
+struct receipts_written {
+  source_ptr from;
+  undelivered failed;
+  bool ok = false;
+};
 struct look_for_room {};
 struct check_broker {};
 struct receive_again {
@@ -66,9 +71,9 @@ struct commands_answered {
 };
 struct submit_again {};
 struct stop_now {};
-using event =
-    std::variant<messages_received, ack_answered, dead_letters_written, receive_again, ack_again,
-                 look_for_room, check_broker, commands_answered, submit_again, stop_now>;
+using event = std::variant<messages_received, ack_answered, dead_letters_written, receipts_written,
+                           receive_again, ack_again, look_for_room, check_broker, commands_answered,
+                           submit_again, stop_now>;
 
 struct inbound_progress {
   std::shared_ptr<event> what;

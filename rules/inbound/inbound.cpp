@@ -31,6 +31,7 @@ constexpr uint32_t ack_attempts_max = 5;
 constexpr std::chrono::seconds inbound_log_interval{10};
 constexpr std::chrono::milliseconds blocked_poll{500};
 constexpr size_t reported_reason_bytes_max = 300;
+constexpr size_t reporting_batches_max = 16;  // then the rule receives nothing
 
 struct inbound_state {
   static inline const char* name = "inbound";
@@ -52,6 +53,8 @@ struct inbound_state {
   dead_letter_count unwritten;             // dead letters on their way to the spool
   bool blocked = false;                    // a message needs a dead letter, and they are full
   size_t blocked_calls = 0;                // that begin again when there is room
+  size_t reporting = 0;                    // batches whose receipts are on their way to the spool
+  size_t reporting_calls = 0;              // that begin again when one of them is there
   bool stopping = false;
   bool checks_broker = false;                          // a check_broker is scheduled
   std::chrono::steady_clock::time_point response_due;  // of the broker, while it has batches
@@ -211,6 +214,32 @@ void on(self_ptr self, dead_letters_written& b) {
   ack(self, b.from, std::move(messages));
 }
 
+void end_undelivered(self_ptr self, const source_ptr& from, undelivered failed) {
+  if (failed.receipts.empty()) {
+    ack(self, from, std::move(failed.discarded));
+    return write_dead_letters(self, from, std::move(failed.dead));
+  }
+  ++self->state.reporting;
+  const auto receipts = std::exchange(failed.receipts, {});
+  const auto held = std::make_shared<undelivered>(std::move(failed));
+  self->state.config.commands.report(receipts,
+                                     [to = caf::actor_cast<caf::actor>(self), from, held](bool ok) {
+                                       post(to, receipts_written{from, std::move(*held), ok});
+                                     });
+}
+
+// Without their receipts the messages return to the queue, so that the others need not wait.
+void on(self_ptr self, receipts_written& w) {
+  auto& s = self->state;
+  --s.reporting;
+  for (size_t n = std::exchange(s.reporting_calls, 0); n > 0; --n) receive_next(self, s.from);
+  if (w.ok) return end_undelivered(self, w.from, std::move(w.failed));
+  set_state(self, "retrying", "a rule for receipts does not accept them now");
+  std::vector<queue_message> back = std::move(w.failed.discarded);
+  for (auto& d : w.failed.dead) back.push_back(std::move(d.message));
+  nack(self, w.from, give_back(std::move(back), s.config.rule));
+}
+
 // --- receiving ---
 
 void on_injected(self_ptr self, const source_ptr& from, std::vector<queue_message> messages,
@@ -229,7 +258,7 @@ void on_injected(self_ptr self, const source_ptr& from, std::vector<queue_messag
   }
   ack(self, from, std::move(v.ack));
   nack(self, from, std::move(v.nack));
-  write_dead_letters(self, from, std::move(v.dead));
+  end_undelivered(self, from, std::move(v.failed));
 }
 
 // The rule keeps waiting. The broker still delivers the batch, so returning it to the queue would
@@ -281,15 +310,14 @@ void inject_batch(self_ptr self, const source_ptr& from, sorted_batch b) {
 void pass_on(self_ptr self, const source_ptr& from, std::vector<queue_message> messages) {
   auto& s = self->state;
   auto b = sort_out(std::move(messages), s.config.rule, s.config.wall_ms());
-  s.counters.expired += b.expired.size();
-  ack(self, from, std::move(b.expired));
-  write_dead_letters(self, from, std::move(b.dead));
+  s.counters.expired += b.failed.discarded.size();
+  end_undelivered(self, from, std::move(b.failed));
   if (b.inject.empty()) return receive_next(self, from);
   inject_batch(self, from, std::move(b));
 }
 
 void submit_commands(self_ptr self) {
-  self->state.config.commands(
+  self->state.config.commands.submit(
       self->state.commands.front().batch.commands,
       [to = caf::actor_cast<caf::actor>(self)](std::vector<command_result> results) {
         post(to, commands_answered{std::move(results)});
@@ -314,7 +342,7 @@ void on(self_ptr self, commands_answered& a) {
   s.sent.add(v.met, self->clock().now());
   s.pace.add(s.config.rule, v.met, self->clock().now());
   ack(self, first.from, std::move(v.ack));
-  write_dead_letters(self, first.from, std::move(v.dead));
+  end_undelivered(self, first.from, std::move(v.failed));
   const bool has_failed = !first.batch.error.empty() && first.batch.device_backlog == 0;
   set_state(self, has_failed ? "retrying" : "running", first.batch.error);
   if (!first.batch.commands.empty())
@@ -392,6 +420,10 @@ void receive_next(self_ptr self, const source_ptr& from) {
     ++s.blocked_calls;
     return;
   }
+  if (s.reporting >= reporting_batches_max) {
+    ++s.reporting_calls;
+    return;
+  }
   const size_t most = std::min(
       {c.messages_max, s.per_call, std::max<size_t>(1, pacer::batch_max(c.rule) / s.calls)});
   s.age.called(c.wall_ms());
@@ -409,7 +441,7 @@ void begin(self_ptr self, bool removed) {
   show_definition(r, s.counters);
   s.counters.type = "inbound";
   s.failures = 0;
-  s.blocked_calls = 0;
+  s.blocked_calls = s.reporting_calls = 0;
   s.pace = {};
   s.age = {};
   if (!s.commits || !s.commits->belongs_to(r))

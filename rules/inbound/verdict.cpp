@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "rules/inbound/command_properties.hpp"
 #include "rules/mapping.hpp"
 #include "rules/record.hpp"
 #include "rules/retry.hpp"
@@ -37,32 +38,39 @@ std::chrono::milliseconds delay_of(const queue_message& m, const proto::Rule& r)
 
 }  // namespace
 
-dead_delivery as_dead_letter(queue_message m, const proto::Rule& r, std::string reason,
-                             int64_t now_ms) {
+void undelivered::add_receipt(const queue_message& m, const proto::Rule& r,
+                              failed_command::kind what, std::string_view reason) {
+  if (auto receipt = receipt_for(m, r, what, reason)) receipts.push_back(std::move(*receipt));
+}
+
+void undelivered::add_dead(queue_message m, const proto::Rule& r, std::string reason,
+                           int64_t now_ms) {
   auto letter = letter_of(m, r, std::move(reason), now_ms);
-  return {std::move(m), std::move(letter)};
+  dead.push_back({std::move(m), std::move(letter)});
+}
+
+void check_body(queue_message& m, const proto::Rule& r) {
+  if (const auto mark = std::ranges::find(m.properties, unreadable_property, &property::first);
+      mark != m.properties.end())
+    m.unreadable = mark->second;
+  else if (!m.unreadable.empty() && !r.topic().empty())
+    m.properties.emplace_back(unreadable_property, m.unreadable);
 }
 
 sorted_batch sort_out(std::vector<queue_message> messages, const proto::Rule& r, int64_t now_ms) {
   sorted_batch b;
   for (auto& m : messages) {
     if (expired(m, now_ms)) {
-      b.expired.push_back(std::move(m));
+      b.failed.add_receipt(m, r, failed_command::kind::expired, "");
+      b.failed.discarded.push_back(std::move(m));
       continue;
     }
-    if (const auto mark = std::ranges::find(m.properties, unreadable_property, &property::first);
-        mark != m.properties.end())
-      m.unreadable = mark->second;
-    else if (!m.unreadable.empty() && !r.topic().empty())
-      m.properties.emplace_back(unreadable_property, m.unreadable);
-    if (!m.unreadable.empty()) {
-      auto why = m.unreadable;
-      b.dead.push_back(as_dead_letter(std::move(m), r, std::move(why), now_ms));
-      continue;
-    }
-    auto mapped = from_queue(m, r.topic(), now_ms);
+    check_body(m, r);
+    auto mapped =
+        m.unreadable.empty() ? from_queue(m, r.topic(), now_ms) : unmappable{m.unreadable};
     if (auto* fault = std::get_if<unmappable>(&mapped)) {
-      b.dead.push_back(as_dead_letter(std::move(m), r, std::move(fault->reason), now_ms));
+      b.failed.add_receipt(m, r, failed_command::kind::invalid, fault->reason);
+      b.failed.add_dead(std::move(m), r, std::move(fault->reason), now_ms);
     } else {
       b.inject.push_back(std::move(std::get<inbound_message>(mapped)));
       // A message for one client is never retained.
@@ -94,31 +102,34 @@ verdict judge(std::vector<queue_message> injected, const std::vector<injection>&
         break;
       case injection::rejected:
         ++v.refused;
-        v.dead.push_back(as_dead_letter(std::move(m), r,
-                                        "every receiver has refused it: its queue or spool is "
-                                        "full, or the message is too large",
-                                        now_ms));
+        v.failed.add_receipt(m, r, failed_command::kind::dropped, "refused");
+        v.failed.add_dead(std::move(m), r,
+                          "every receiver has refused it: its queue or spool is "
+                          "full, or the message is too large",
+                          now_ms);
         break;
       case injection::no_receiver:
         ++v.no_receiver;
+        v.failed.add_receipt(m, r, failed_command::kind::dropped, "no_receiver");
         if (r.unroutable() == proto::Rule::ACK) {
-          v.ack.push_back(std::move(m));
+          v.failed.discarded.push_back(std::move(m));
         } else {
-          v.dead.push_back(as_dead_letter(std::move(m), r, "no device receives it", now_ms));
+          v.failed.add_dead(std::move(m), r, "no device receives it", now_ms);
         }
         break;
-      case injection::invalid:  // retries would only hold up the acknowledgements behind it
-        v.dead.push_back(as_dead_letter(std::move(m), r,
-                                        "its topic is not valid, or it exceeds "
-                                        "limits.packet_bytes_max or limits.topic_bytes_max",
-                                        now_ms));
+      case injection::invalid: {  // retries would only hold up the acknowledgements behind it
+        constexpr const char* why =
+            "its topic is not valid, or it exceeds "
+            "limits.packet_bytes_max or limits.topic_bytes_max";
+        v.failed.add_receipt(m, r, failed_command::kind::invalid, why);
+        v.failed.add_dead(std::move(m), r, why, now_ms);
         break;
-      case injection::refused:
+      }
+      case injection::refused:  // it has no receipt, since some receivers may have it
         ++v.refused;
         if (m.attempt >= inbound_attempts_max) {
-          v.dead.push_back(
-              as_dead_letter(std::move(m), r,
-                             "refused " + std::to_string(inbound_attempts_max) + " times", now_ms));
+          v.failed.add_dead(std::move(m), r,
+                            "refused " + std::to_string(inbound_attempts_max) + " times", now_ms);
         } else {
           auto delay = delay_of(m, r);
           v.nack.push_back({std::move(m), delay});

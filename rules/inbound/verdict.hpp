@@ -10,6 +10,7 @@
 // The rule acknowledges a delivery in four cases, and never earlier: a receiver has the
 // message, and each other one has it or has counted it as dropped; the message has expired; no
 // device takes it and the rule says unroutable: ack; or it is on the disk as a dead letter.
+// If it needs a receipt, that is stored first.
 #pragma once
 
 #include <chrono>
@@ -18,6 +19,7 @@
 #include <vector>
 
 #include "proto/config.pb.h"
+#include "rules/command_sink.hpp"
 #include "rules/interfaces.hpp"
 #include "rules/queue/message_queue.hpp"
 #include "rules/spool.hpp"
@@ -37,14 +39,25 @@ struct dead_delivery {
   dead_letter letter;
 };
 
-dead_delivery as_dead_letter(queue_message m, const proto::Rule& r, std::string reason,
-                             int64_t now_ms);
+// The deliveries that end without a receiver.
+struct undelivered {
+  std::vector<failed_command> receipts;
+  std::vector<queue_message> discarded;  // to be acknowledged once the receipts are stored
+  std::vector<dead_delivery> dead;       // the same, and once the letters are on disk
+
+  // With `commands: true`, if the message is point-to-point or has a command ID.
+  void add_receipt(const queue_message& m, const proto::Rule& r, failed_command::kind what,
+                   std::string_view reason);
+  void add_dead(queue_message m, const proto::Rule& r, std::string reason, int64_t now_ms);
+};
+
+// Makes queue_message::unreadable and unreadable_property agree.
+void check_body(queue_message& m, const proto::Rule& r);
 
 struct sorted_batch {
   std::vector<inbound_message> inject;
   std::vector<queue_message> injected;  // their deliveries, in the same order
-  std::vector<queue_message> expired;   // to be acknowledged
-  std::vector<dead_delivery> dead;      // to be acknowledged once the letters are on disk
+  undelivered failed;                   // the discarded ones have expired
 };
 sorted_batch sort_out(std::vector<queue_message> messages, const proto::Rule& r, int64_t now_ms);
 
@@ -55,7 +68,7 @@ struct nack_delivery {
 struct verdict {
   std::vector<queue_message> ack;
   std::vector<nack_delivery> nack;
-  std::vector<dead_delivery> dead;
+  undelivered failed;
   uint64_t met = 0, no_receiver = 0;
   uint64_t refused = 0;  // by the node, or by any receiver
 };

@@ -57,8 +57,9 @@ class fake_spool final : public spool {
     answer(absl::OkStatus());
   }
   dead_letter_count count_dead_letters(const std::string&) const override { return {}; }
-  absl::StatusOr<std::vector<dead_letter>> list_dead_letters(const std::string&,
-                                                             size_t) const override {
+  std::map<std::string, dead_letter_count> count_all_dead_letters() const override { return {}; }
+  absl::StatusOr<std::vector<dead_letter>> list_dead_letters(const std::string&, size_t,
+                                                             uint64_t) const override {
     return std::vector<dead_letter>();
   }
   absl::StatusOr<commit_marks> load_marks(const std::string&) const override {

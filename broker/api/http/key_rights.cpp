@@ -8,6 +8,8 @@ bool may(role who, right needed) {
       return true;
     case right::read:
       return who != role::backend && who != role::grants;
+    case right::track:
+      return who != role::grants;
     case right::exchange:
       return who != role::viewer && who != role::grants;
     case right::operate:
@@ -23,13 +25,15 @@ bool may(role who, right needed) {
 std::vector<right> rights_of(role who) {
   if (who == role::grants) return {right::grant};
   std::vector<right> all;
-  for (const right r : {right::read, right::exchange, right::operate, right::administer})
+  for (const right r :
+       {right::read, right::track, right::exchange, right::operate, right::administer})
     if (may(who, r)) all.push_back(r);
   return all;
 }
 
 std::string to_string(right r) {
-  constexpr const char* names[] = {"none", "read", "exchange", "operate", "administer", "grant"};
+  constexpr const char* names[] = {"none",    "read",       "track", "exchange",
+                                   "operate", "administer", "grant"};
   return names[static_cast<size_t>(r)];
 }
 

@@ -13,6 +13,7 @@ namespace dunlin::api {
 enum class right : uint8_t {
   none,        // everybody may use the route
   read,        // what the node knows
+  track,       // the states of commands; a part of both `read` and `exchange`
   exchange,    // messages: publish, take them from a queue, ask who is connected
   operate,     // disconnect and ban clients, reload, drain
   administer,  // users, devices, keys, rules

@@ -18,7 +18,6 @@
 #include "broker/config/connectors.hpp"
 #include "broker/config/rule_json.hpp"
 #include "broker/node/backends/bridge_owner.hpp"
-#include "broker/node/backends/inbound_commands.hpp"
 #include "broker/node/backends/missing_connector.hpp"
 #include "broker/routing/admission/rule_gate.hpp"
 #include "broker/routing/inbox_gate.hpp"
@@ -59,6 +58,21 @@ void add_filtered(const rules::running_rule& r, rules::rule_status& to) {
   to.no_match = r.filtered->total(rules::filter_reason::no_match);
   to.not_json = r.filtered->total(rules::filter_reason::not_json);
   to.too_large = r.filtered->total(rules::filter_reason::too_large);
+}
+
+// Also adds the removed rules that have left any.
+void add_letter_counts(const rules::spool& store, std::vector<rules::rule_status>& all) {
+  for (const auto& [id, letters] : store.count_all_dead_letters()) {
+    auto rule = std::ranges::find(all, id, &rules::rule_status::id);
+    if (rule == all.end()) {
+      if (letters.messages == 0) continue;
+      rule = all.emplace(all.end());
+      rule->id = id;
+      rule->state = "removed";
+    }
+    rule->dead_letters_kept = letters.messages;
+    rule->dead_letters_dropped = letters.dropped;
+  }
 }
 
 template <class Actor>
@@ -106,18 +120,19 @@ absl::Status prepare_data_dir(const std::string& path) {
 }
 
 backend::backend(const config& started, node_context& n, caf::actor_system& system,
-                 rules::ingress_actor ingress, std::shared_ptr<rules::spool> shared_spool)
+                 rules::ingress_actor ingress, rules::command_sink commands,
+                 std::shared_ptr<rules::spool> shared_spool)
     : started_(started),
       system_(system),
       amqp_(n, system, ingress),
-      rules_(system,
-             {started.node().data_dir(), started.store(), std::move(shared_spool),
-              make_command_sink(n.commands),
-              [&n, is_clustered = started.has_cluster()] {
-                return is_clustered && n.inboxes && !n.inboxes->has_lease();
-              },
-              [&n] { return std::make_shared<rule_gate>(n); }},
-             std::move(ingress)) {}
+      rules_(
+          system,
+          {started.node().data_dir(), started.store(), std::move(shared_spool), std::move(commands),
+           [&n, is_clustered = started.has_cluster()] {
+             return is_clustered && n.inboxes && !n.inboxes->has_lease();
+           },
+           [&n] { return std::make_shared<rule_gate>(n); }},
+          std::move(ingress)) {}
 
 backend::connection backend::connection_of(const config& c) {
   const auto settings = configuration::rocketmq_settings_of(c.rocketmq());
@@ -214,16 +229,12 @@ void backend::describe_rules(std::function<void(std::vector<rules::rule_status>)
   auto c = std::make_shared<collector>();
   c->statuses.resize(rules.size());
   c->due = rules.size();
-  c->done = [done = std::move(done), left = rules_.left_on_disk(), rules](auto all) {
-    for (size_t i = 0; i < all.size(); ++i) {
-      add_filtered(rules[i], all[i]);
-      if (!rules[i].store) continue;
-      const auto letters = rules[i].store->count_dead_letters(all[i].id);
-      all[i].dead_letters_kept = letters.messages;
-      all[i].dead_letters_dropped = letters.dropped;
-    }
+  c->done = [done = std::move(done), left = rules_.left_on_disk(), rules,
+             store = rules_.store()](auto all) {
+    for (size_t i = 0; i < all.size(); ++i) add_filtered(rules[i], all[i]);
     std::erase_if(all, [](const auto& s) { return s.state == "removed"; });
     all.insert(all.end(), left.begin(), left.end());
+    if (store) add_letter_counts(*store, all);
     done(std::move(all));
   };
   if (rules.empty()) return c->done({});
@@ -243,26 +254,36 @@ absl::StatusOr<rules::running_rule> backend::find_rule(const std::string& id) co
   return absl::NotFoundError("there is no rule \"" + id + "\"");
 }
 
-void backend::list_dead_letters(
-    const std::string& id, size_t max,
-    std::function<void(absl::StatusOr<std::vector<rules::dead_letter>>)> done) const {
+absl::StatusOr<std::shared_ptr<rules::spool>> backend::find_letter_store(
+    const std::string& id) const {
+  auto store = rules_.store();
+  if (store && store->count_dead_letters(id).messages > 0) return store;
   const auto rule = find_rule(id);
-  if (!rule.ok()) return done(rule.status());
-  spawn_function<caf::detached>(system_, [r = *rule, max, done = std::move(done)](function_actor*) {
-    done(rules::list_dead_letters(r, max));
-  });
+  if (!rule.ok()) return rule.status();
+  return rule->store;
+}
+
+void backend::list_dead_letters(
+    const std::string& id, const rules::dead_letter_query& q,
+    std::function<void(absl::StatusOr<rules::dead_letter_page>)> done) const {
+  const auto store = find_letter_store(id);
+  if (!store.ok()) return done(store.status());
+  spawn_function<caf::detached>(system_, [s = *store, id, q, done = std::move(done)](
+                                             function_actor*) { done(find_letters(*s, id, q)); });
 }
 
 void backend::retry_dead_letters(const std::string& id, size_t max, letters_done done) const {
   const auto rule = find_rule(id);
-  if (!rule.ok()) return done(rule.status());
-  retry_letters(system_, *rule, rule->queue, max, std::move(done));
+  if (rule.ok()) return retry_letters(system_, retries_, *rule, max, std::move(done));
+  if (!find_letter_store(id).ok()) return done(rule.status());
+  done(absl::FailedPreconditionError("the rule \"" + id +
+                                     "\" was removed: add it again to retry its dead letters"));
 }
 
 void backend::delete_dead_letters(const std::string& id, const letters_done& done) const {
-  const auto rule = find_rule(id);
-  if (!rule.ok()) return done(rule.status());
-  delete_letters(*rule, done);
+  const auto store = find_letter_store(id);
+  if (!store.ok()) return done(store.status());
+  delete_letters(**store, id, done);
 }
 
 void backend::skip_message(const std::string& id, const letters_done& done) const {

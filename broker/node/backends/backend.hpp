@@ -3,7 +3,7 @@
 // Used by serve.cpp on its main thread. The errors are the operator's: a data directory that cannot
 // be used, a spool that cannot be opened.
 //
-//   backend b(config, node, system, ingress);
+//   backend b(config, node, system, ingress, commands, nullptr);
 //   if (auto s = b.prepare(config); !s.ok()) return s;
 //   b.put_in_force(config);                                             // again at each reload
 //   b.describe_rules([](std::vector<rules::rule_status> all) { ... });  // from any thread
@@ -38,7 +38,8 @@ class backend {
   // `started`: what the node was started with. Sections that need a restart stay as they are there.
   // Without a `shared_spool`, the rules keep theirs in the data directory.
   backend(const config& started, node_context& n, caf::actor_system& system,
-          rules::ingress_actor ingress, std::shared_ptr<rules::spool> shared_spool);
+          rules::ingress_actor ingress, rules::command_sink commands,
+          std::shared_ptr<rules::spool> shared_spool);
 
   // Opens what the rules of `wanted` need, and connects. An error changes nothing.
   absl::Status prepare(const config& wanted);
@@ -76,10 +77,9 @@ class backend {
   // Asks every rule about itself; `done` runs once, on a thread of the actor system, within
   // describe_timeout. A rule that does not respond is shown as "unresponsive".
   void describe_rules(std::function<void(std::vector<rules::rule_status>)> done) const;
-  // The oldest dead letters of one rule; `done` runs once, on a thread of its own.
-  void list_dead_letters(
-      const std::string& id, size_t max,
-      std::function<void(absl::StatusOr<std::vector<rules::dead_letter>>)> done) const;
+  // Dead letters of one rule, also of a removed one; `done` runs once, on a thread of its own.
+  void list_dead_letters(const std::string& id, const rules::dead_letter_query& q,
+                         std::function<void(absl::StatusOr<rules::dead_letter_page>)> done) const;
 
   // Of one rule: retries the oldest dead letters, or deletes all.
   // `done` gets how many.
@@ -101,6 +101,8 @@ class backend {
   };
   static connection connection_of(const config& c);
   absl::StatusOr<rules::running_rule> find_rule(const std::string& id) const;
+  // The spool, if the rule exists or has left dead letters.
+  absl::StatusOr<std::shared_ptr<rules::spool>> find_letter_store(const std::string& id) const;
   absl::Status prepare_embedded_queue();
   connector_set::host connector_host();
   void release_unused_queues();
@@ -110,6 +112,7 @@ class backend {
   std::atomic<other_nodes*> others_{nullptr};
   amqp::server amqp_;
   rules::rule_set rules_;
+  const std::shared_ptr<running_retries> retries_ = std::make_shared<running_retries>();
   connector_set connectors_, next_connectors_;
   std::shared_ptr<rules::message_queue> queue_, next_queue_;
   connection connection_, next_connection_;  // of the two queues; empty: the embedded queue

@@ -166,7 +166,7 @@ def test_a_deleted_rule_settles_its_spool_and_keeps_its_dead_letters(deploy):
         await_rule(node, "up", lag=2)
 
         remote.answer = lambda publish: 0x99 if publish.payload == b"bad" else 0
-        wait_until(lambda: node.api.dead_letters("up") and "up" not in node.api.rules())
+        await_rule(node, "up", state="removed", deadLettersKept=1)
         await_disconnection()
         remote.answer = lambda publish: 0
         call(node, "POST", "/rules/up/dead-letters/retry", {})

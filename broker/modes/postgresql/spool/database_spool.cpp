@@ -345,26 +345,39 @@ rules::dead_letter_count database_spool::count_dead_letters(const std::string& r
   return found == letter_counts_.end() ? rules::dead_letter_count{} : found->second;
 }
 
-absl::StatusOr<rules::dead_letter_count> database_spool::recount_dead_letters(
-    const std::string& rule) {
-  const auto read = await_database<totals>(db_, [this](auto answer) { survey(std::move(answer)); });
-  if (!read.ok()) return read.status();
-  return count_dead_letters(rule);
+std::map<std::string, rules::dead_letter_count> database_spool::count_all_dead_letters() const {
+  const std::lock_guard lock(mutex_);
+  return letter_counts_;
 }
 
 absl::StatusOr<std::vector<rules::dead_letter>> database_spool::list_dead_letters(
-    const std::string& rule, size_t max) const {
+    const std::string& rule, size_t max, uint64_t from) const {
   const auto rows = await_database<postgresql::rows>(db_, [&](auto answer) {
     db_.kept().read("list_dead_letters",
-                    parameters(text{rule}, static_cast<int64_t>(max), listed_bytes_max),
+                    parameters(text{rule}, static_cast<int64_t>(from), static_cast<int64_t>(max),
+                               listed_bytes_max),
                     std::move(answer));
   });
   if (!rows.ok()) return rows.status();
   std::vector<rules::dead_letter> letters;
   for (const postgresql::row r : *rows)
-    letters.push_back(
-        {r[2].int64(), r[3].int32(), std::string(r[4].bytes()), std::string(r[5].bytes())});
+    letters.push_back({r[2].int64(), r[3].int32(), std::string(r[4].bytes()),
+                       std::string(r[5].bytes()), unsigned_of(r[1])});
   return letters;
+}
+
+absl::StatusOr<bool> database_spool::claim_dead_letters(const std::string& rule) {
+  const auto result = await_database<std::string>(db_, [&](auto answer) {
+    db_.kept().write("claim_dead_letters", parameters(text{rule}), std::move(answer));
+  });
+  if (!result.ok()) return result.status();
+  return !result->empty();
+}
+
+// The lane keeps the order, so this follows the claim and the removal, even after an outage.
+void database_spool::release_dead_letters(const std::string& rule) {
+  db_.kept().write("release_dead_letters", parameters(text{rule}),
+                   [](const absl::StatusOr<std::string>&) {});
 }
 
 // -- commit marks ---------------------------------------------------------------------------------

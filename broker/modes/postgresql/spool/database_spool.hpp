@@ -54,9 +54,12 @@ class database_spool final : public rules::spool {
   void remove_dead_letters(const std::string& rule, uint64_t n,
                            const rules::dead_letter_count& counted, done answer) override;
   rules::dead_letter_count count_dead_letters(const std::string& rule) const override;
-  absl::StatusOr<rules::dead_letter_count> recount_dead_letters(const std::string& rule) override;
+  std::map<std::string, rules::dead_letter_count> count_all_dead_letters() const override;
   absl::StatusOr<std::vector<rules::dead_letter>> list_dead_letters(const std::string& rule,
-                                                                    size_t max) const override;
+                                                                    size_t max,
+                                                                    uint64_t from) const override;
+  absl::StatusOr<bool> claim_dead_letters(const std::string& rule) override;
+  void release_dead_letters(const std::string& rule) override;
 
   absl::StatusOr<rules::commit_marks> load_marks(const std::string& consumer) const override;
   void save_marks(const std::string& consumer, rules::commit_marks changed) override;

@@ -220,12 +220,13 @@ BEGIN
 END $$;
 
 -- Ends with the letter that reaches `bytes_max`.
-CREATE FUNCTION list_dead_letters(r text, most bigint, bytes_max bigint) RETURNS SETOF dead_letter
+CREATE FUNCTION list_dead_letters(r text, from_number bigint, most bigint, bytes_max bigint)
+RETURNS SETOF dead_letter
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off AS $$
 DECLARE d dead_letter;
 BEGIN
   FOR d IN SELECT * FROM dead_letter
-      WHERE rule = r AND number >= (SELECT first FROM dead_letter_list WHERE rule = r)
+      WHERE rule = r AND number >= (SELECT greatest(first, from_number) FROM dead_letter_list WHERE rule = r)
       ORDER BY number LIMIT most LOOP
     RETURN NEXT d;
     bytes_max := bytes_max - length(d.record);

@@ -97,10 +97,10 @@ class RoutesTest : public ::testing::Test {
     provider_->metrics = [](const auto& all, const auto& cluster) {
       return "rules " + std::to_string(all.size()) + (cluster ? " " + cluster->name : "") + "\n";
     };
-    provider_->dead_letters = [this](const std::string& rule, size_t max, auto done) {
+    provider_->dead_letters = [this](const std::string& rule, const auto& query, auto done) {
       if (rule != "r") return done(absl::NotFoundError("there is no rule"));
-      asked_max_ = max;
-      done(letters_);
+      asked_max_ = query.most;
+      done(rules::dead_letter_page{letters_});
     };
     provider_->queue = queue_;
     provider_->after = [](std::chrono::milliseconds, const std::function<void()>&) {};
@@ -253,7 +253,7 @@ TEST_F(RoutesTest, DeadLettersAreShownWithTheirReasonAndMessage) {
       "{\"deadLetters\":[{\"timeMs\":7,\"reason\":\"message too big\",\"code\":40010,\"topic\":"
       "\"s/t\",\"clientId\":\"c\",\"qos\":1,\"bornMs\":5,\"properties\":{\"k\":\"v\"},\"body\":"
       "\"21\"},{\"timeMs\":8,\"reason\":\"damaged\",\"code\":0,\"topic\":\"\",\"clientId\":\"\","
-      "\"qos\":0,\"bornMs\":0,\"properties\":{},\"bodyBase64\":\"/wA=\"}]}\n");
+      "\"qos\":0,\"bornMs\":0,\"properties\":{},\"bodyBase64\":\"/wA=\"}],\"next\":\"\"}\n");
   EXPECT_EQ(asked_max_, 5u);
   EXPECT_EQ(ask("GET", "/api/v1/rules/none/dead-letters").status, 404);
   EXPECT_EQ(ask("GET", "/api/v1/rules/r/dead-letters?max=0").status, 400);
