@@ -89,21 +89,20 @@ std::optional<response> protect_ban(const ban_provider& p, const request& r,
 }
 
 void list_bans(const ban_provider& p, const request& r, const respond& done) {
-  const std::string &part = r.text("contains"), &from = r.text("from");
   const size_t most = r.number("max");
-  Bans out;
   const int64_t now = p.now_ms();
-  for (const auto& b : p.bans->all()) {
-    const std::string place = std::to_string(static_cast<int>(b.kind)) + '/' + b.value;
-    if (b.over(now) || place < from) continue;
-    if (b.value.find(part) == std::string::npos && b.reason.find(part) == std::string::npos)
-      continue;
-    if (static_cast<size_t>(out.bans_size()) == most) {
-      out.set_next(clean(place));
-      break;
-    }
-    fill(b, now, *out.add_bans());
-  }
+  std::vector<guard::ban> found;
+  Bans out;
+  p.bans->visit_from(r.text("from"), [&, part = r.text("contains")](const guard::ban& b) {
+    if (b.over(now) || (b.value.find(part) == part.npos && b.reason.find(part) == part.npos))
+      return true;
+    if (found.size() < most)
+      found.push_back(b);
+    else
+      out.set_next(clean(guard::ban_list::place_of(b)));
+    return out.next().empty();
+  });
+  for (const guard::ban& b : found) fill(b, now, *out.add_bans());
   done(json_response(out));
 }
 

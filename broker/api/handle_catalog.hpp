@@ -85,6 +85,7 @@ void purge_sessions_and_commands(const std::shared_ptr<const provider>& p, const
                                  const respond& done);
 // 503 with Retry-After.
 response try_again(std::string_view why);
+response catalog_is_loading();
 response disk_fault(const absl::Status& s);
 
 }  // namespace dunlin::api

@@ -192,6 +192,11 @@ void keep_history(const std::shared_ptr<const node_provider>& p) {
   });
 }
 
+void keep_rates(const std::shared_ptr<const node_provider>& p) {
+  p->last_hour->measure_rates(p->totals(), static_cast<int64_t>(p->monotonic_ms()));
+  p->after(std::chrono::seconds(1), [p] { keep_rates(p); });
+}
+
 void add_manage(router& r, const std::shared_ptr<const node_provider>& p) {
   r.add("GET", "/api/v1/troubles", right::read, with(p, list_troubles))
       .describe<Troubles>("Current problems of all nodes.");

@@ -76,6 +76,9 @@ Node describe_node(const node_provider& p) {
   n.set_configuration_refused(facts.configuration_refused);
   n.set_login_service_fails(facts.login_service_fails);
   n.set_jwt_keys(std::string(catalog::state_of_jwt_keys()));
+  const history::rates rates = p.last_hour->last_rates();
+  n.set_messages_in(rates.received);
+  n.set_messages_out(rates.sent);
   if (p.load) fill(p.load->facts(), *n.mutable_overload());
   if (p.database) fill(p.database(), *n.mutable_database());
   const auto reasons = p.not_ready();

@@ -1,4 +1,5 @@
 // Shared subscriptions: what waits in them, what their members hold, and their removal.
+#include <atomic>
 #include <set>
 #include <utility>
 
@@ -83,24 +84,32 @@ struct share_removal : std::enable_shared_from_this<share_removal> {
     if (s.connected_members() > 0)
       return done(error_response(409, "the shared subscription has connected members",
                                  "stop them first; `dunlin shares show` lists them"));
-    if (!std::exchange(has_begun, true)) {
+    const bool is_first = !std::exchange(has_begun, true);
+    if (is_first) {
       result.set_messages(s.queued_messages() + s.held_messages());
       until_ms = p->monotonic_ms() + timeout_ms;
       if (p->shares->release_queue) p->shares->release_queue(s);
     } else if (p->monotonic_ms() >= until_ms) {
       return done(error_response(503, "the removal has not finished", "repeat the request"));
     }
+    const auto look_again = [me = shared_from_this()] { me->look(); };
+    std::vector<const ShareMember*> members;
     for (const ShareMember& m : s.members())
-      if (ended.insert(m.client_id()).second) end_session(m);
+      if (ended.insert(m.client_id()).second) members.push_back(&m);
     result.set_sessions(static_cast<double>(ended.size()));
-    p->after(look_interval, [me = shared_from_this()] { me->look(); });
+    if (members.empty()) return is_first ? look_again() : p->after(look_interval, look_again);
+    const auto due = std::make_shared<std::atomic<size_t>>(members.size());
+    for (const ShareMember* m : members)
+      end_session(*m, [due, look_again] {
+        if (--*due == 0) look_again();
+      });
   }
 
-  void end_session(const ShareMember& m) const {
+  void end_session(const ShareMember& m, const std::function<void()>& then) const {
     if (m.node().empty() || m.node() == p->node().name || !p->ask_node)
-      return p->shares->end_session(m.client_id(), [](bool) {});
+      return p->shares->end_session(m.client_id(), [then](bool) { then(); });
     const std::string path = "/api/v1/clients/" + percent_encode(m.client_id()) + "/session";
-    p->ask_node(m.node(), {.method = "DELETE", .path = path}, [](const response&) {});
+    p->ask_node(m.node(), {.method = "DELETE", .path = path}, [then](const response&) { then(); });
   }
 
   std::shared_ptr<const node_provider> p;

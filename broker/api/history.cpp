@@ -3,6 +3,14 @@
 #include <algorithm>
 
 namespace dunlin::api {
+namespace {
+
+double rate_between(uint64_t before, uint64_t now, int64_t ms) {
+  return static_cast<double>(now - std::min(now, before)) * 1000 /
+         static_cast<double>(std::max<int64_t>(ms, 1));
+}
+
+}  // namespace
 
 // The first call only begins to count.
 void history::add(const node_totals& now, int64_t now_ms) {
@@ -10,7 +18,7 @@ void history::add(const node_totals& now, int64_t now_ms) {
   const double seconds = static_cast<double>(std::max<int64_t>(now_ms - last_ms_, 1)) / 1000;
   if (last_ms_ != 0) {
     const auto rate = [&](uint64_t node_totals::*what) {
-      return static_cast<double>(now.*what - std::min(now.*what, last_.*what)) / seconds;
+      return rate_between(last_.*what, now.*what, now_ms - last_ms_);
     };
     Sample s;
     s.set_at_ms(static_cast<double>(now_ms));
@@ -28,6 +36,20 @@ void history::add(const node_totals& now, int64_t now_ms) {
   }
   last_ = now;
   last_ms_ = now_ms;
+}
+
+void history::measure_rates(const node_totals& now, int64_t now_ms) {
+  const std::lock_guard lock(mutex_);
+  if (measured_ms_ != 0)
+    rates_ = {rate_between(measured_.received, now.received, now_ms - measured_ms_),
+              rate_between(measured_.sent, now.sent, now_ms - measured_ms_)};
+  measured_ = now;
+  measured_ms_ = now_ms;
+}
+
+history::rates history::last_rates() const {
+  const std::lock_guard lock(mutex_);
+  return rates_;
 }
 
 History history::show(size_t most) const {

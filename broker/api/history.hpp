@@ -30,11 +30,20 @@ class history {
   void add(const node_totals& now, int64_t now_ms);
   History show(size_t most = samples_max) const;  // the latest samples
 
+  struct rates {
+    double received = 0, sent = 0;  // per second
+  };
+  void measure_rates(const node_totals& now, int64_t now_ms);
+  rates last_rates() const;  // between the last two measurements
+
  private:
   mutable std::mutex mutex_;
   std::deque<Sample> samples_;
   node_totals last_;
   int64_t last_ms_ = 0;  // 0: none yet
+  node_totals measured_;
+  int64_t measured_ms_ = 0;
+  rates rates_;
 };
 
 // Adds up each node's latest sample, then those before them, and so on. So every sample counts

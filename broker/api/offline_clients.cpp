@@ -13,21 +13,8 @@ namespace dunlin::api {
 namespace {
 
 constexpr std::string_view offline_mark = "offline/";
-constexpr std::chrono::milliseconds end_poll_interval{20};
-constexpr uint64_t end_wait_ms = 8'000;  // less than a node waits for another one's response
 
 using stored_answer = absl::StatusOr<std::optional<operate::stored_client>>;
-
-void await_end(const std::shared_ptr<const client_provider>& p, const std::string& client_id,
-               int64_t queue, uint64_t until_ms, const respond& done) {
-  p->stored_client(client_id, [=](const stored_answer& now) {
-    if (now.ok() && (!*now || (*now)->queue != queue)) return done(count_response(1));
-    if (p->monotonic_ms() >= until_ms)
-      return done(error_response(504, "the database has not confirmed the end of the session",
-                                 "it may still end; check the client and `dunlin status`"));
-    p->after(end_poll_interval, [=] { await_end(p, client_id, queue, until_ms, done); });
-  });
-}
 
 }  // namespace
 
@@ -90,9 +77,14 @@ void end_stored_session(const std::shared_ptr<const client_provider>& p,
                         const std::string& client_id, const respond& done) {
   p->stored_client(client_id, [p, client_id, done](const stored_answer& before) {
     if (!before.ok()) return done(database_error(before.status()));
-    p->end_session(client_id, [](bool) {});
-    if (!*before) return done(count_response(1));  // it ends with its connection
-    await_end(p, client_id, (*before)->queue, p->monotonic_ms() + end_wait_ms, done);
+    const bool is_stored = before->has_value();  // otherwise it ends with its connection
+    p->end_session(client_id, [is_stored, done](bool has_ended) {
+      if (!is_stored) return;
+      done(has_ended ? count_response(1)
+                     : error_response(504, "the database has not confirmed the end of the session",
+                                      "it may still end; check the client and `dunlin status`"));
+    });
+    if (!is_stored) done(count_response(1));
   });
 }
 

@@ -162,7 +162,7 @@ struct client_provider : virtual cluster_provider {
                      std::function<void(std::vector<operate::slow_subscriber>)>)>
       slow_subscribers;
   std::function<void(std::string id, std::string why, bool delays_will)> disconnect_client;
-  // Also ends the client's connection. Gives whether the node's disk, if it has one, has stored the
+  // Also ends the client's connection. Gives whether the node's disk or database has stored the
   // deletion in time.
   std::function<void(std::string id, std::function<void(bool)>)> end_session;
   // Ends a session on this node if it belongs to the user. Gives whether it did, once the node's

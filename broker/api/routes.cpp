@@ -65,11 +65,15 @@ void add_stored_state(router& to, const std::shared_ptr<const provider>& p,
   add_rule_trial(r, p, calls);
   to.add_all(std::move(r), [calls](const request& q) -> std::optional<response> {
     if (q.from_node || calls->is_loaded()) return {};
-    return try_again("the node is starting, and has not loaded the catalog and the bans yet");
+    return catalog_is_loading();
   });
 }
 
 }  // namespace
+
+response catalog_is_loading() {
+  return try_again("the node is starting, and has not loaded the catalog and the bans yet");
+}
 
 router make_routes(const std::shared_ptr<const provider>& p, const catalog_ptr& calls) {
   router r;

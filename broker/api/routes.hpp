@@ -38,6 +38,8 @@ void add_manage(router& r, const std::shared_ptr<const node_provider>& p);
 
 // Adds a sample to p->last_hour now and then, as long as the node runs.
 void keep_history(const std::shared_ptr<const node_provider>& p);
+// Likewise measures its message rates every second.
+void keep_rates(const std::shared_ptr<const node_provider>& p);
 // Measures the backlogs for as long as the server runs.
 void watch_backlogs(const std::shared_ptr<const node_provider>& p);
 

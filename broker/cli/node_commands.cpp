@@ -173,16 +173,9 @@ int show_status(const node_command& c) {
     return failed;
   const auto backlogs = ask(c, "GET", "/api/v1/backlogs");
   if (!backlogs || (backlogs->status != 404 && !understood(backlogs, s.backlogs))) return failed;
-  const auto before = ask(c, "GET", "/metrics");
-  std::this_thread::sleep_for(std::chrono::seconds(1));
-  const auto after = ask(c, "GET", "/metrics");
-  if (!before || !after) return failed;
-  const auto more = [&](const char* name) {
-    return total_of(after->body, name) - total_of(before->body, name);
-  };
-  s.received = more("dunlin_messages_received_total");
-  s.sent = more("dunlin_messages_sent_total");
-  s.forgotten = total_of(after->body, "dunlin_messages_forgotten_total");
+  const auto metrics = ask(c, "GET", "/metrics");
+  if (!metrics) return failed;
+  s.forgotten = total_of(metrics->body, "dunlin_messages_forgotten_total");
   std::cout << status_text(s);
   return ok;
 }

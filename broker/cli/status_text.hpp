@@ -11,7 +11,6 @@ namespace dunlin::commands {
 
 struct node_status {
   api::Node node;
-  double received = 0, sent = 0;  // messages a second, from and to clients
   api::Rules rules;
   std::optional<api::Cluster> cluster = {};  // none: the node is alone
   api::Troubles of_all_nodes = {};

@@ -167,6 +167,7 @@ void service::announce(const client_state& c, batch_output& out) {
     if (e.stored && r.attempts() > e.stored->attempts()) host_.observe(event::sent, r);
     if (is_final(r) && !(e.stored && is_final(*e.stored))) {
       host_.observe(event::finished, r);
+      if (store_->is_shared()) out.finished.push_back(c.client_id);
       while (const auto waiter = waiting_.extract({c.client_id, r.id()}))
         waiter.mapped().done({outcome::unchanged, r});
     }
@@ -212,6 +213,7 @@ void service::respond(client_state& c, client_work& w, bool confirmed) {
     const entry* e = c.find(o.id);
     if (o.is<query>() && e) r = {outcome::unchanged, e->record};
     if (o.is<query>() && e && !is_final(e->record) && clock::now() < o.wait_until) {
+      o.needs_confirmed_load = false;
       std::pair name(o.client_id, o.id);
       waiting_.emplace(std::move(name), std::move(o));
     } else if (o.is_from_backend() && !confirmed && e && !e->changed) {
@@ -226,6 +228,7 @@ void service::respond(client_state& c, client_work& w, bool confirmed) {
 
 void service::send(batch_output out) {
   for (auto& [node, client_ids] : out.wakes) host_.wake_node(node, std::move(client_ids));
+  if (!out.finished.empty()) host_.report_finished(std::move(out.finished));
   // Well below the smallest spool, which rejects a request as a whole.
   constexpr int64_t request_bytes = 64 << 10;
   for (const auto& [rule, all] : out.receipts)

@@ -12,8 +12,8 @@ namespace {
 constexpr size_t batch_operations_max = 1024, batch_bytes_max = 8 << 20;
 // Beyond these, backends get `unknown`. A connection has only a few operations under way.
 constexpr size_t queued_operations_max = 100'000, queued_bytes_max = 64 << 20, lists_max = 1024;
-constexpr std::chrono::milliseconds sweep_interval{500}, poll_interval{20}, short_delay{10},
-    failure_pause{250}, failure_log_interval{10'000};
+constexpr std::chrono::milliseconds sweep_interval{500}, poll_interval{20}, reread_interval{200},
+    short_delay{10}, failure_pause{250}, failure_log_interval{10'000};
 
 size_t bytes_of(const operation& o) {
   if (const auto* r = std::get_if<take_reply>(&o.what)) return r->reply.payload().size();
@@ -93,6 +93,13 @@ void service::run_soon(operation o) {
   has_work_.notify_one();
 }
 
+void service::finished_elsewhere(const std::string& client_id) {
+  const std::lock_guard lock(mutex_);
+  if (idle_ || finished_elsewhere_.size() >= queued_operations_max) return;
+  finished_elsewhere_.insert(client_id);
+  has_work_.notify_one();
+}
+
 template <class Read, class Done>
 void service::queue_list(Read read, Done done) {
   std::unique_lock lock(mutex_);
@@ -124,7 +131,8 @@ bool service::await_work(std::unique_lock<std::mutex>& lock) {
   while (phase_ != phase::stopped) {
     clock::time_point next = std::min(sweep_at_, delayed_due_);
     if (!waiting_.empty()) next = std::min(next, poll_at_);
-    if (!queue_.empty() || !lists_.empty() || next < resume_at_) next = resume_at_;
+    if (!queue_.empty() || !lists_.empty() || !finished_elsewhere_.empty() || next < resume_at_)
+      next = resume_at_;
     if (next <= clock::now()) {
       idle_ = false;
       return true;
@@ -146,6 +154,7 @@ void service::work() {
       read_page = std::move(lists_.front());
       lists_.pop_front();
     }
+    repeat_waiting(std::exchange(finished_elsewhere_, {}));
     lock.unlock();
     for (operation& o : delayed) run(std::move(o));
     if (read_page) read_page();
@@ -170,17 +179,31 @@ void service::sweep_if_due() {
   totals_ = due->total;
 }
 
-// A waiting query learns of this node's commits at once, and of other nodes' by reading.
+// With the lock.
+void service::repeat_waiting(const std::set<std::string>& client_ids) {
+  for (const std::string& client_id : client_ids)
+    for (auto at = waiting_.lower_bound({client_id, ""});
+         at != waiting_.end() && at->first.first == client_id; at = waiting_.erase(at)) {
+      at->second.needs_confirmed_load = true;  // as the response will
+      queued_bytes_ += bytes_of(at->second);
+      queue_.push_back(std::move(at->second));
+    }
+}
+
+// Ends the waits that are over. The others read their record now and then, because the report of
+// another node can be lost.
 void service::poll_if_due() {
   const clock::time_point now = clock::now();
   if (now < poll_at_) return;
   // A poll takes at most a part of the thread's time, however many queries wait.
   poll_at_ = now + poll_interval * static_cast<int64_t>(1 + waiting_.size() / 128);
+  const bool rereads = store_->is_shared() && now >= reread_at_;
+  if (rereads) reread_at_ = now + reread_interval;
   const std::lock_guard lock(mutex_);
   for (auto at = waiting_.begin(); at != waiting_.end();) {
     operation& o = at->second;
     if (phase_ != phase::running || (o.abandoned && *o.abandoned)) o.wait_until = now;
-    if (now < o.wait_until && !store_->is_shared()) {
+    if (now < o.wait_until && !rereads) {
       ++at;
       continue;
     }

@@ -39,6 +39,8 @@ class host {
                              std::function<void()> spooled) = 0;
   virtual void offer_to_session(std::shared_ptr<const offer> o) = 0;
   virtual void wake_node(int32_t node, std::vector<std::string> client_ids) = 0;  // best effort
+  // Calls finished_elsewhere() on the other nodes; best effort.
+  virtual void report_finished(std::vector<std::string> client_ids) = 0;
   // This node has committed it.
   virtual void observe(event what, const Record& r) = 0;
 };
@@ -58,6 +60,8 @@ class service {
   void submit(request r, abandon_flag abandoned, std::function<void(const result&)> done);
   // Runs it with the next batch, or after a short delay in which others can join it.
   void run_soon(operation o);
+  // Another node has finished a command of this client.
+  void finished_elsewhere(const std::string& client_id);
   using page_callback = std::function<void(const absl::StatusOr<std::vector<Record>>&)>;
   void list(page_query q, page_callback done);
   void read_slice(slice_query q, std::function<void(absl::StatusOr<slice>)> done);
@@ -78,6 +82,7 @@ class service {
     std::vector<receipt_rule> rules = {};
     std::map<std::string, std::vector<Record>> receipts = {};  // by rule
     std::map<int32_t, std::vector<std::string>> wakes = {};    // by node
+    std::vector<std::string> finished = {};                    // clients
   };
 
   // -- service.cpp: the queue and the timers --
@@ -88,6 +93,7 @@ class service {
   bool await_work(std::unique_lock<std::mutex>& lock);
   void sweep_if_due();
   void poll_if_due();
+  void repeat_waiting(const std::set<std::string>& client_ids);
   std::vector<client_work> take_batch();
   void run_first(std::vector<operation> all);
   void report(const absl::Status& failure);
@@ -115,7 +121,8 @@ class service {
   size_t queued_bytes_ = 0;
   std::vector<operation> delayed_;
   clock::time_point delayed_due_ = clock::time_point::max();
-  std::deque<std::function<void()>> lists_;  // one runs before each batch
+  std::deque<std::function<void()>> lists_;   // one runs before each batch
+  std::set<std::string> finished_elsewhere_;  // clients
   bool idle_ = true;
   totals totals_;
 
@@ -124,7 +131,7 @@ class service {
   std::map<std::string, full_queue> full_queues_;                          // by client
   int64_t prune_at_ms_ = 0;                                                // by the store's clock
   key_cache keys_;
-  clock::time_point sweep_at_, poll_at_, resume_at_, log_at_;
+  clock::time_point sweep_at_, poll_at_, reread_at_, resume_at_, log_at_;
   bool load_was_slow_ = false;
   std::thread thread_;
 };

@@ -86,19 +86,21 @@ std::optional<ban> read_line(std::string_view line) {
 
 }  // namespace
 
+std::string write_ban(const ban& b) {
+  std::string line = std::to_string(static_cast<int>(b.kind)) + "\t" +
+                     std::to_string(static_cast<int>(b.source)) + "\t";
+  put_escaped(line, b.value);
+  line += "\t" + std::to_string(b.since_ms) + "\t" + std::to_string(b.until_ms) + "\t";
+  put_escaped(line, b.reason);
+  line += '\t';
+  put_escaped(line, b.by);
+  return line + "\t" + hex(checksum(line)) + "\n";
+}
+
 std::string write_bans(const std::vector<ban>& bans) {
   std::string out(first_line);
   out += '\n';
-  for (const ban& b : bans) {
-    std::string line = std::to_string(static_cast<int>(b.kind)) + "\t" +
-                       std::to_string(static_cast<int>(b.source)) + "\t";
-    put_escaped(line, b.value);
-    line += "\t" + std::to_string(b.since_ms) + "\t" + std::to_string(b.until_ms) + "\t";
-    put_escaped(line, b.reason);
-    line += '\t';
-    put_escaped(line, b.by);
-    out += line + "\t" + hex(checksum(line)) + "\n";
-  }
+  for (const ban& b : bans) out += write_ban(b);
   return out;
 }
 

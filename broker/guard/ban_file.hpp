@@ -13,6 +13,7 @@
 
 namespace dunlin::guard {
 
+std::string write_ban(const ban& b);  // one line
 std::string write_bans(const std::vector<ban>& bans);
 
 struct read_result {

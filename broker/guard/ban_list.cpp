@@ -1,8 +1,5 @@
 #include "broker/guard/ban_list.hpp"
 
-#include <algorithm>
-#include <tuple>
-
 namespace dunlin::guard {
 namespace {
 
@@ -33,16 +30,24 @@ std::optional<std::string> ban_list::normal_value(ban_kind k, std::string_view v
   return to_string(*n);
 }
 
+std::string ban_list::place_of(const ban& b) {
+  return std::to_string(static_cast<int>(b.kind)) + '/' + b.value;
+}
+
 void ban_list::add(ban b) {
   if (b.kind != ban_kind::address) {
+    places_.insert(place_of(b));
     std::string name = b.value;
     texts(b.kind).insert_or_assign(std::move(name), std::move(b));
   } else if (const auto n = parse_network(b.value)) {
+    b.value = to_string(*n);
+    places_.insert(place_of(b));
     networks_[n->bits].insert_or_assign(n->base, std::move(b));
   }
 }
 
 bool ban_list::remove(ban_kind k, std::string_view value) {
+  if (const ban* b = get(k, value)) places_.erase(place_of(*b));
   if (k != ban_kind::address) return texts(k).erase(key(value)) > 0;
   const auto n = parse_network(value);
   if (!n) return false;
@@ -86,9 +91,14 @@ const ban* ban_list::find(const who& w, int64_t now_ms) const {
 }
 
 size_t ban_list::remove_if(const std::function<bool(const ban&)>& which) {
-  size_t n = erase_where(clients_, which) + erase_where(users_, which);
+  const auto goes = [&](const ban& b) {
+    if (!which(b)) return false;
+    places_.erase(place_of(b));
+    return true;
+  };
+  size_t n = erase_where(clients_, goes) + erase_where(users_, goes);
   for (auto it = networks_.begin(); it != networks_.end();) {
-    n += erase_where(it->second, which);
+    n += erase_where(it->second, goes);
     it = it->second.empty() ? networks_.erase(it) : std::next(it);
   }
   return n;
@@ -98,23 +108,22 @@ size_t ban_list::remove_expired(int64_t now_ms) {
   return remove_if([now_ms](const ban& b) { return b.over(now_ms); });
 }
 
+void ban_list::visit_from(const std::string& place,
+                          const std::function<bool(const ban&)>& visit) const {
+  for (auto at = places_.lower_bound(place); at != places_.end(); ++at) {
+    const auto kind = static_cast<ban_kind>(at->front() - '0');
+    if (!visit(*get(kind, std::string_view(*at).substr(2)))) return;
+  }
+}
+
 std::vector<ban> ban_list::all() const {
   std::vector<ban> out;
   out.reserve(size());
-  for (const auto& [value, b] : clients_) out.push_back(b);
-  for (const auto& [value, b] : users_) out.push_back(b);
-  for (const auto& [bits, of] : networks_)
-    for (const auto& [base, b] : of) out.push_back(b);
-  std::sort(out.begin(), out.end(), [](const ban& a, const ban& b) {
-    return std::tie(a.kind, a.value) < std::tie(b.kind, b.value);
+  visit_from("", [&out](const ban& b) {
+    out.push_back(b);
+    return true;
   });
   return out;
-}
-
-size_t ban_list::size() const {
-  size_t n = clients_.size() + users_.size();
-  for (const auto& [bits, of] : networks_) n += of.size();
-  return n;
 }
 
 }  // namespace dunlin::guard

@@ -12,6 +12,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -43,8 +44,13 @@ class ban_list {
 
   size_t remove_expired(int64_t now_ms);
   size_t remove_if(const std::function<bool(const ban&)>& which);
-  std::vector<ban> all() const;  // ordered by kind, then value
-  size_t size() const;
+  size_t size() const { return places_.size(); }
+
+  // Bans are ordered by this text: the number of the kind, a slash, and the value.
+  static std::string place_of(const ban& b);
+  // From this place on, until `visit` returns false.
+  void visit_from(const std::string& place, const std::function<bool(const ban&)>& visit) const;
+  std::vector<ban> all() const;
 
  private:
   using by_text = absl::flat_hash_map<std::string, ban>;
@@ -55,6 +61,7 @@ class ban_list {
 
   by_text clients_, users_;
   std::map<uint8_t, by_base, std::greater<>> networks_;  // by prefix length, the longest first
+  std::set<std::string> places_;
 };
 
 }  // namespace dunlin::guard

@@ -10,6 +10,7 @@
 #include <cstdio>
 #include <cstring>
 #include <fstream>
+#include <utility>
 
 #include "base/log.hpp"
 
@@ -42,6 +43,16 @@ void sync_folder_of(const std::string& path) {
   ::close(fd);
 }
 
+// False also if the file is missing, or does not have this size.
+bool append_to_file(const std::string& path, size_t bytes, const std::string& text) {
+  const int fd = ::open(path.c_str(), O_WRONLY | O_CLOEXEC);
+  if (fd < 0) return false;
+  const bool written = ::lseek(fd, 0, SEEK_END) == static_cast<off_t>(bytes) &&
+                       write_all(fd, text) && ::fdatasync(fd) == 0;
+  ::close(fd);
+  return written;
+}
+
 }  // namespace
 
 absl::Status replace_file(const std::string& path, const std::string& text) {
@@ -72,6 +83,16 @@ ban_writer::~ban_writer() {
 void ban_writer::write(done d) {
   {
     std::lock_guard lock(mutex_);
+    dirty_ = true;
+    waiting_.push_back(std::move(d));
+  }
+  wake_.notify_one();
+}
+
+void ban_writer::append(const std::string& line, done d) {
+  {
+    std::lock_guard lock(mutex_);
+    lines_ += line;
     waiting_.push_back(std::move(d));
   }
   wake_.notify_one();
@@ -85,6 +106,23 @@ void ban_writer::write_soon() {
   wake_.notify_one();
 }
 
+absl::Status ban_writer::store(const std::string& lines, bool is_whole) {
+  // bans::open() detects a truncated or deleted file by this size. It is absent during the write,
+  // so that a crash leaves no wrong one.
+  const std::string size_path = path_ + ".size";
+  ::unlink(size_path.c_str());
+  const size_t before = std::exchange(file_bytes_, 0);
+  if (!is_whole && before > 0 && append_to_file(path_, before, lines)) {
+    file_bytes_ = before + lines.size();
+  } else {
+    const std::string text = text_();
+    if (auto s = replace_file(path_, text); !s.ok()) return s;
+    file_bytes_ = text.size();
+  }
+  std::ofstream(size_path) << file_bytes_ << '\n';
+  return absl::OkStatus();
+}
+
 void ban_writer::run() {
   ::pthread_setname_np(::pthread_self(), "ban-writer");
   std::unique_lock lock(mutex_);
@@ -95,14 +133,10 @@ void ban_writer::run() {
     if (waiting_.empty() && !dirty_) return;
     std::vector<done> asked;
     asked.swap(waiting_);
-    dirty_ = false;
+    const std::string lines = std::exchange(lines_, {});
+    const bool is_whole = std::exchange(dirty_, false);
     lock.unlock();
-    // bans::open() detects a truncated or deleted file by this size. It is absent during the write,
-    // so that a crash leaves no wrong one.
-    const std::string text = text_(), size_path = path_ + ".size";
-    ::unlink(size_path.c_str());
-    const absl::Status s = replace_file(path_, text);
-    if (s.ok()) std::ofstream(size_path) << text.size() << '\n';
+    const absl::Status s = store(lines, is_whole);
     if (!s.ok()) log::error("bans_not_stored", {{"why", std::string(s.message())}});
     for (const auto& d : asked) d(s);
     lock.lock();

@@ -24,16 +24,21 @@ class ban_writer {
 
   void write(done d);  // calls d on the writer's thread after the write
   void write_soon();   // writes within a second
+  // Like write(), when the text has gained only this line.
+  void append(const std::string& line, done d);
 
  private:
   void run();
+  absl::Status store(const std::string& lines, bool is_whole);
 
   const std::string path_;
   const std::function<std::string()> text_;
   std::mutex mutex_;
   std::condition_variable wake_;
   std::vector<done> waiting_;
-  bool dirty_ = false, ending_ = false;
+  std::string lines_;                    // to append
+  bool dirty_ = false, ending_ = false;  // dirty: appending is not enough
+  size_t file_bytes_ = 0;                // of the thread; 0: unknown
   std::thread thread_;
 };
 

@@ -202,6 +202,7 @@ void bans::add(ban b, ban_writer::done done) {
   if (b.over(now_())) return done(absl::InvalidArgumentError("the ban would already have expired"));
   std::unique_lock changing(changing_);
   absl::Status refusal;
+  bool is_new = false;
   {
     std::lock_guard lock(mutex_);
     const ban* there = list_.get(b.kind, b.value);
@@ -216,6 +217,7 @@ void bans::add(ban b, ban_writer::done done) {
       refusal = absl::ResourceExhaustedError(
           absl::StrCat("there are guard.bans_max (", bans_max_, ") bans"));
     } else {
+      is_new = changed_ms(b) == 0;
       b.since_ms = std::max(b.since_ms, changed_ms(b) + 1);
       put(b);
     }
@@ -228,6 +230,8 @@ void bans::add(ban b, ban_writer::done done) {
             {{"kind", to_string(b.kind)}, {"value", b.value}, {"reason", b.reason}, {"by", b.by}});
   added(b);
   share(b);
+  // Other changes rewrite the file, so that the loss of a line brings no former state back.
+  if (is_new && writer_ && !when_written_) return writer_->append(write_ban(b), std::move(done));
   changing.unlock();
   stored(std::move(done));
 }
@@ -280,9 +284,10 @@ void bans::stored(ban_writer::done done) {
     done(absl::OkStatus());
 }
 
-std::vector<ban> bans::all() const {
+void bans::visit_from(const std::string& place,
+                      const std::function<bool(const ban&)>& visit) const {
   std::lock_guard lock(mutex_);
-  return list_.all();
+  list_.visit_from(place, visit);
 }
 
 void bans::remove_expired() {

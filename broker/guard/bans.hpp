@@ -46,7 +46,8 @@ class bans {
   // once with an error if the change is invalid. NotFound also waits for the changes before it.
   void add(ban b, ban_writer::done done);
   void remove(ban_kind k, const std::string& value, ban_writer::done done);
-  std::vector<ban> all() const;
+  // As in ban_list. Logins wait for `visit`.
+  void visit_from(const std::string& place, const std::function<bool(const ban&)>& visit) const;
   void remove_expired();
 
   // -- other nodes of the cluster --

@@ -177,6 +177,13 @@ void command_port::wake_node(int32_t id, std::vector<std::string> client_ids) {
   });
 }
 
+void command_port::report_finished(std::vector<std::string> client_ids) {
+  if (!node_.others()) return;
+  node_.context().reactors[0]->post([this, ids = std::move(client_ids)] {
+    node_.others()->poke("", {.commands_finished = ids});
+  });
+}
+
 void command_port::observe(command::event what, const command::Record& r) {
   if (what == command::event::finished) ++finished_[r.state()];
   operate::observer* observer = node_.context().observer;

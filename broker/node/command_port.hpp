@@ -40,6 +40,7 @@ class command_port final : private command::host {
                      std::function<void()> spooled) override;
   void offer_to_session(std::shared_ptr<const command::offer> o) override;
   void wake_node(int32_t id, std::vector<std::string> client_ids) override;
+  void report_finished(std::vector<std::string> client_ids) override;
   void observe(command::event what, const command::Record& r) override;
   // Calls `spooled` only if the rule has taken them, or has dropped them as `batch` allows.
   void give_to_rule(const std::string& rule, rules::store batch, std::function<void()> spooled);

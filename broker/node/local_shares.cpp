@@ -43,15 +43,23 @@ class share_listing : public std::enable_shared_from_this<share_listing> {
     uint64_t sent = 0, unsent = 0;
   };
 
+  // Every group is asked, so this copies nothing.
+  bool is_on_page(std::string_view place) {
+    const size_t slash = place.find('/');
+    if (place <= query_.after || (!query_.name.empty() && place.substr(0, slash) != query_.name) ||
+        (!query_.filter.empty() && place.substr(slash + 1) != query_.filter))
+      return false;
+    if (by_place_.size() < query_.most || place <= by_place_.rbegin()->first) return true;
+    has_more_ = true;
+    return false;
+  }
+
   // Null: the group is not on this page.
   entry* entry_of(const group_name& g) {
     const std::string name(g.name.view()), filter(g.filter.view()), place = name + '/' + filter;
-    if (place <= query_.after || (!query_.name.empty() && name != query_.name) ||
-        (!query_.filter.empty() && filter != query_.filter))
-      return nullptr;
+    if (!is_on_page(place)) return nullptr;
     if (by_place_.size() == query_.most && !by_place_.contains(place)) {
       has_more_ = true;
-      if (place > by_place_.rbegin()->first) return nullptr;
       by_place_.erase(std::prev(by_place_.end()));
     }
     entry& e = by_place_[place];
@@ -66,6 +74,7 @@ class share_listing : public std::enable_shared_from_this<share_listing> {
     const auto* s = static_cast<shard*>(caf::actor_cast<caf::abstract_actor*>(node_.shards[index]));
     const std::lock_guard lock(mutex_);
     for (const auto& [place, g] : s->groups().by_key()) {
+      if (!is_on_page(place)) continue;
       if (index > 0 && node_topology::in_every_shard(g->filter.view())) continue;
       if (entry* e = entry_of({g->filter, g->name}))
         for (const group::member& m : g->of.members())

@@ -117,7 +117,8 @@ class service {
   absl::Status open_store();
   absl::Status start_http();
   absl::Status start_health(std::shared_ptr<const api::provider> known);
-  absl::Status start_product(const std::shared_ptr<const api::provider>& known);
+  absl::Status start_product(const std::shared_ptr<const api::provider>& known,
+                             const api::catalog_ptr& calls);
   using reload_answer = std::function<void(operate::reload_outcome)>;
   void ask_reload(reload_answer done);
   std::vector<reload_answer> take_waiting();
@@ -244,9 +245,10 @@ absl::Status service::start_http() {
   api::watch_other_nodes(known, routes_, calls);
   catalog_.share(known);
   api::keep_history(known);
+  api::keep_rates(known);
   api::watch_backlogs(known);
   if (config_.product().has_address())
-    if (auto s = start_product(known); !s.ok()) return s;
+    if (auto s = start_product(known, calls); !s.ok()) return s;
   const auto& h = config_.http();
   if (!h.enabled()) return absl::OkStatus();
   api::router with_console = routes_;
@@ -278,7 +280,8 @@ absl::Status service::start_health(std::shared_ptr<const api::provider> known) {
 }
 
 // For backends of the replaced product.
-absl::Status service::start_product(const std::shared_ptr<const api::provider>& known) {
+absl::Status service::start_product(const std::shared_ptr<const api::provider>& known,
+                                    const api::catalog_ptr& calls) {
   auto server = api::http_server::start(
       product::to_http(config_),
       product::make_openapi(
@@ -288,7 +291,8 @@ absl::Status service::start_product(const std::shared_ptr<const api::provider>& 
            .keys = [this] { return node_.shared_settings()->product; },
            .now_ms = known->now_ms,
            .new_id = known->new_message_id,
-           .has_history = known->recorder != nullptr}),
+           .has_history = known->recorder != nullptr,
+           .catalog_calls = calls}),
       product::in_form_of_the_product);
   if (!server.ok())
     return absl::Status(server.status().code(),

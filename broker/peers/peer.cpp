@@ -23,7 +23,10 @@ void report(node_link& link, const report_expulsion& e) {
 
 void poke(node_link& link, poke_peer p) {
   proto::Frame f;
-  if (!p.commands_for.empty() && !link.is_silent())
+  if (!p.commands_finished.empty() && link.is_silent()) return;
+  if (!p.commands_finished.empty())
+    f.mutable_commands_finished()->Add(p.commands_finished.begin(), p.commands_finished.end());
+  else if (!p.commands_for.empty() && !link.is_silent())
     f.mutable_commands_for()->Add(p.commands_for.begin(), p.commands_for.end());
   else if (p.appended.empty() || link.is_silent())  // nothing piles up for a paused node
     f.set_poke(true);
@@ -141,9 +144,11 @@ bool peer::take(node_link::half& h, std::string_view header, std::string_view bo
   if (f.has_api_call()) operators_.serve(f.api_call());
   if (f.has_api_answer()) operators_.answered(f.api_answer());
   if (f.has_bans()) operators_.learn_bans(f.bans());
-  if (command::service* s = parts_.node.commands)
+  if (command::service* s = parts_.node.commands) {
     for (const std::string& id : f.commands_for())
       s->run({.client_id = id, .what = command::find_next{}});
+    for (const std::string& id : f.commands_finished()) s->finished_elsewhere(id);
+  }
   if (const auto& gate = parts_.node.inboxes) {
     if (f.poke()) gate->on_poke();
     if (f.has_appended()) gate->on_append(f.appended());

@@ -36,15 +36,17 @@ void list_bans(const exchange_ptr& x) {
   size_t size = 0;
   if (!absl::SimpleAtoi((*x)["Size"], &size) || size < 1 || size > 100)
     return x->refuse({400, "ParameterCheckFailed", "Size must be from 1 to 100"});
-  x->ask("GET", "/api/v1/bans", "", [x, size](const std::string& body) {
+  const std::string only = (*x)["ClientId"], from = std::max(only, (*x)["NextToken"]);
+  // The route's places begin with the kind of the ban, and those of client IDs come first.
+  const std::string query = "from=" + api::percent_encode("0/" + from) +
+                            "&max=" + std::to_string(only.empty() ? size + 1 : 1);
+  x->ask_query("GET", "/api/v1/bans", query, [x, size, only](const std::string& body) {
     api::Bans all;
     api::from_answer(body, all);
     std::vector<std::string> ids;
-    const std::string only = (*x)["ClientId"], from = (*x)["NextToken"];
     for (const auto& b : all.bans())
-      if (b.has_client_id() && (only.empty() || b.client_id() == only) && b.client_id() >= from)
+      if (b.has_client_id() && (only.empty() || b.client_id() == only))
         ids.push_back(b.client_id());
-    std::ranges::sort(ids);
     BlackList out;
     out.set_code(200);
     out.set_success(true);

@@ -56,53 +56,36 @@ void remove_device(const exchange_ptr& x) {
               });
 }
 
-struct device_listing {
-  exchange_ptr x;
-  std::string group;
-  uint32_t size = 0, skip = 0;
-  uint32_t passed = 0;  // credentials of the group so far, also those before the page
-  DeviceCredentials out = {};
-};
-
-// Reads the catalog page by page until the answer is full. The next one begins where it stopped.
-void list_from(const std::shared_ptr<device_listing>& l, const std::string& from) {
-  const std::string query = from.empty() ? "" : "from=" + api::percent_encode(from);
-  l->x->ask_query("GET", devices_path, query, [l](const std::string& body) {
-    catalog::Devices page;
-    api::from_answer(body, page);
-    auto& list = *l->out.mutable_device_credential_client_id_list();
-    for (const auto& d : page.devices()) {
-      if (!d.client_id().starts_with(l->group + "@@@")) continue;
-      ++l->passed;
-      if (l->skip > 0) {
-        --l->skip;
-        continue;
-      }
-      if (static_cast<uint32_t>(list.client_id_list_size()) == l->size) {
-        list.set_next_token(catalog::place_of("device/" + d.client_id()));
-        return l->x->answer(l->out);
-      }
-      list.add_client_id_list(d.client_id());
-    }
-    if (!page.next().empty()) return list_from(l, page.next());
-    // Counting the rest for each page would read the whole catalog each time.
-    if ((*l->x)["NextToken"].empty()) list.set_total(l->passed);
-    l->x->answer(l->out);
-  });
-}
-
 void list_devices(const exchange_ptr& x) {
-  auto l = std::make_shared<device_listing>(device_listing{x, (*x)["GroupId"]});
-  uint32_t page = 1;
-  if (!absl::SimpleAtoi((*x)["PageSize"], &l->size) || l->size < 1 || l->size > 100 ||
+  uint32_t size = 0, page = 1;
+  if (!absl::SimpleAtoi((*x)["PageSize"], &size) || size < 1 || size > 100 ||
       (x->given.has("PageNo") && (!absl::SimpleAtoi((*x)["PageNo"], &page) || page < 1)))
     return x->refuse(
         {400, "ParameterCheckFailed", "PageSize must be from 1 to 100, and PageNo at least 1"});
-  if (!x->given.has("NextToken")) l->skip = (page - 1) * l->size;
-  auto& list = *l->out.mutable_device_credential_client_id_list();
-  list.set_page_no(page);
-  list.set_page_size(l->size);
-  list_from(l, (*x)["NextToken"]);
+  const auto out = std::make_shared<DeviceCredentials>();
+  auto* const list = out->mutable_device_credential_client_id_list();
+  list->set_page_no(page);
+  list->set_page_size(size);
+  const std::string from = (*x)["NextToken"];
+  x->read_list(
+      {.kind = "device/",
+       .prefix = (*x)["GroupId"] + "@@@",
+       .from = from,
+       .skip = x->given.has("NextToken") ? 0 : size_t{page - 1} * size},
+      [list, size](const catalog::Item& item) {
+        const bool has_room = static_cast<uint32_t>(list->client_id_list_size()) < size;
+        if (has_room)
+          list->add_client_id_list(item.device().client_id());
+        else
+          list->set_next_token(catalog::place_of(item.key()));
+        return has_room;
+      },
+      [x, out, list, from](size_t passed) {
+        // Counting the rest for each page would read the whole group.
+        if (from.empty() && list->next_token().empty())
+          list->set_total(static_cast<double>(passed));
+        x->answer(*out);
+      });
 }
 
 }  // namespace

@@ -26,7 +26,6 @@ constexpr std::pair<const char*, const char*> acts[] = {
 std::string route_of(bool of_client) { return of_client ? "/api/v1/identities" : "/api/v1/users"; }
 bool is_of_client(const User& u) { return !u.client_id().empty(); }
 const std::string& id_of(const User& u) { return is_of_client(u) ? u.client_id() : u.name(); }
-bool is_operators(const User& u) { return !u.name().empty() && u.sign_mode().empty(); }
 
 void answer_success(const exchange& x, auto out) {
   out.set_code(200);
@@ -143,6 +142,7 @@ bool is_wanted(const exchange& x, const char* parameter, const std::string& valu
   return x.given[parameter].empty() || x.given[parameter] == value;
 }
 const char* type_of(bool of_client) { return of_client ? "CLIENT" : "USER"; }
+const char* kind_of(bool of_client) { return of_client ? "client/" : "user/"; }
 
 void add_results(const exchange& x, const User& u, Identities::Page& to) {
   if (u.name().empty() || !is_wanted(x, "Username", u.name()) ||
@@ -180,33 +180,40 @@ struct listing : std::enable_shared_from_this<listing<Answer>> {
   Answer out;
 
   void read(bool of_client, const std::string& from) {
-    if (!is_wanted(*x, "IdentityType", type_of(of_client))) return take(of_client, {});
-    const std::string& only = of_client ? only_client : only_user;
-    const auto then = [self = this->shared_from_this(), of_client, only](const std::string& body) {
-      catalog::Users page;
-      if (only.empty())
-        api::from_answer(body, page);
-      else if (!body.empty())
-        api::from_answer(body, *page.add_users());
-      self->take(of_client, page);
-    };
-    if (only.empty())
-      return x->ask_query("GET", route_of(of_client), "from=" + api::percent_encode(from), then);
-    x->look_for("GET", route_of(of_client) + '/' + api::percent_encode(only), then);
+    if (!is_wanted(*x, "IdentityType", type_of(of_client))) return go_on(of_client);
+    const auto self = this->shared_from_this();
+    if (const std::string& only = of_client ? only_client : only_user; !only.empty())
+      return x->look_for("GET", route_of(of_client) + '/' + api::percent_encode(only),
+                         [self, of_client](const std::string& body) {
+                           User u;
+                           api::from_answer(body, u);
+                           if (!body.empty() && !is_operators(u)) self->take(of_client, u);
+                           self->go_on(of_client);
+                         });
+    x->read_list(
+        {.kind = kind_of(of_client), .from = from},
+        [self, of_client](const catalog::Item& item) {
+          User u = item.user();
+          u.clear_secret();
+          return self->take(of_client, u);
+        },
+        [self, of_client](size_t) { self->go_on(of_client); });
   }
 
-  void take(bool of_client, const catalog::Users& page) {
+  // Returns whether the answer had room.
+  bool take(bool of_client, const User& u) {
     auto& data = *out.mutable_data();
-    for (const User& u : page.users()) {
-      if (is_operators(u)) continue;
-      if (data.results_size() >= size) {
-        data.set_next_token(catalog::place_of((of_client ? "client/" : "user/") + id_of(u)));
-        return answer_success(*x, out);
-      }
+    const bool has_room = data.results_size() < size;
+    if (has_room)
       add_results(*x, u, data);
-    }
-    if (!page.next().empty()) return read(of_client, page.next());
-    of_client ? answer_success(*x, out) : read(true, "");
+    else
+      data.set_next_token(catalog::place_of(kind_of(of_client) + id_of(u)));
+    return has_room;
+  }
+
+  void go_on(bool of_client) {
+    const bool is_full = !out.mutable_data()->next_token().empty();
+    of_client || is_full ? answer_success(*x, out) : read(true, "");
   }
 };
 

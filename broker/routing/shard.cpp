@@ -416,6 +416,16 @@ void shard::confirm(const subscribe_to& s) {
   next_page_.ask();
 }
 
+void shard::for_each_subscriber(std::string_view topic,
+                                const std::function<void(const receiver_status&)>& f) const {
+  index_.match(topic, [&](const entry& e) {
+    if (e.to->what == destination::kind::session) f(*static_cast<session_target*>(e.to)->status);
+    if (e.to->what != destination::kind::shared_group) return;
+    for (const group::member& m : static_cast<group*>(e.to)->of.members())
+      if (m.to) f(*m.to->status);
+  });
+}
+
 void shard::look_at_busy_members() {
   for (const member_changed& c : std::exchange(busy_, {})) {
     group* g = groups_.find(c.group, c.filter);

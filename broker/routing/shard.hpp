@@ -47,6 +47,9 @@ class shard : public pinned<shard_actor::base> {
   core::retained::progress collect_retained(std::string_view filter, std::string_view from,
                                             core::retained::budget& b,
                                             const std::function<void(const mqtt::message&)>& f);
+  // Likewise: the sessions of this node with a matching subscription; some may come twice.
+  void for_each_subscriber(std::string_view topic,
+                           const std::function<void(const receiver_status&)>& f) const;
   const shared_groups& groups() const { return groups_; }  // likewise
   const group_queues& queues() const { return queues_; }
   // What the disk had of this shard when the node started; on its thread.

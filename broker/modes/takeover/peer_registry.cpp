@@ -57,9 +57,9 @@ void peer_registry::end_if_unused(const forget_session& f) {
   if (registry_.end_if_unused(f)) relocations_.ended(f.client_id);
 }
 
-void peer_registry::evict(const std::string& client_id) {
-  if (!registry_.find(client_id)) return;
-  registry_ownership::evict(client_id);
+void peer_registry::evict(const std::string& client_id, const std::function<void()>& ended) {
+  if (!registry_.find(client_id)) return ended();
+  registry_ownership::evict(client_id, ended);
   relocations_.ended(client_id);
 }
 

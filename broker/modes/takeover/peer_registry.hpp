@@ -19,7 +19,7 @@ class peer_registry final : public registry_ownership {
   void acquire(open_session& o) override;
   void release(const forget_session& f) override { lost_.on(f); }
   void drain(const hand_over_sessions& h) override { relocations_.on(h); }
-  void evict(const std::string& client_id) override;
+  void evict(const std::string& client_id, const std::function<void()>& ended) override;
   void recover_will(const publish_orphan& o) override { wills_.recover(o); }
   void removing(const registry_entry& e) override { wills_.removing(e); }
   void peer_unreachable(uint32_t peer) override { relocations_.lost(peer); }

@@ -135,7 +135,8 @@ struct share_bans {
 // The database has news for the other node.
 struct poke_peer {
   std::string appended = {};  // a copy of them, which saves the poll; as in proto::Frame
-  std::vector<std::string> commands_for = {};  // instead: these clients have new commands
+  std::vector<std::string> commands_for = {};       // instead: these clients have new commands
+  std::vector<std::string> commands_finished = {};  // instead: as in proto::Frame
 };
 // The other node's process with this ID in the database was expelled.
 struct report_expulsion {

@@ -4,10 +4,13 @@
 #include <atomic>
 #include <memory>
 #include <mutex>
+#include <optional>
+#include <set>
 #include <utility>
 #include <vector>
 
 #include "broker/mqtt/compare_filters.hpp"
+#include "broker/routing/shard.hpp"
 #include "broker/session/ownership/registry.hpp"
 
 namespace dunlin {
@@ -15,7 +18,7 @@ namespace {
 
 constexpr size_t sessions_per_turn = 256;
 constexpr uint64_t search_ms_max = 1000;
-// Of one user on one reactor. For a user with more, a page is cheaper by slots than by the index.
+// Of one topic, or of one user on one reactor. With more, it is cheaper to search all slots.
 constexpr size_t indexed_sessions_max = 1024;
 
 bool has_user_index(const node_context& n) {
@@ -61,10 +64,41 @@ class search : public std::enable_shared_from_this<search> {
       node_.reactors[i]->post([me = shared_from_this(), i] { me->read_indexed(i); });
   }
 
+  // Instead, it visits only the slots of the subscribers that the topic's shard knows.
+  void ask_shard() {
+    const size_t at = node_.shard_of(what_.topic);
+    node_.reactors[at]->post([me = shared_from_this(), at] {
+      me->find_subscribers(
+          *static_cast<shard*>(caf::actor_cast<caf::abstract_actor*>(me->node_.shards[at])));
+      me->go_on();
+    });
+  }
+
  private:
   using sessions = std::vector<session_actor>;
 
   net::reactor& reactor() const { return *node_.reactors[registry_]; }
+
+  void find_subscribers(const shard& s) {
+    subscribers_.emplace();
+    const auto add_client = [this](std::string_view id) {
+      if (!subscribers_) return;
+      subscribers_->insert(operate::client_place::of(std::string(id)));
+      if (subscribers_->size() > indexed_sessions_max) subscribers_.reset();
+    };
+    if (const std::string_view to = node_context::p2p_target(what_.topic); !to.empty())
+      add_client(to);
+    else
+      s.for_each_subscriber(what_.topic,
+                            [&](const receiver_status& r) { add_client(r.client_id.view()); });
+  }
+
+  // The first slot from this one on that can have a match.
+  uint32_t next_slot(uint32_t slot) const {
+    if (!subscribers_) return slot;
+    const auto next = subscribers_->lower_bound({slot});
+    return next == subscribers_->end() ? slot_count : next->slot;
+  }
 
   // On the registry's reactor, where all calls but read() and read_indexed() are.
   void collect() {
@@ -72,11 +106,12 @@ class search : public std::enable_shared_from_this<search> {
     const session_table& all = registry_on(node_, registry_).sessions();
     std::vector<sessions> by_reactor(node_.reactors.size());
     size_t looked_at = 0;
-    for (; looked_at < sessions_per_turn && has_slot(); at_ = {at_.slot + 1})
+    for (; looked_at < sessions_per_turn && has_slot(); at_ = {next_slot(at_.slot + 1)})
       all.for_each_in(at_.slot, [&](const registry_entry& e) {
         ++looked_at;
         if (e.client_id() < at_.client_id || !e.client_id().starts_with(what_.prefix)) return;
         if (e.client_id().find(what_.contains) == std::string::npos) return;
+        if (subscribers_ && !subscribers_->contains({at_.slot, std::string(e.client_id())})) return;
         if (what_.connected && e.status()->online.load() != *what_.connected) return;
         by_reactor[session_of(e.who)->home().index()].push_back(e.who);
       });
@@ -113,10 +148,11 @@ class search : public std::enable_shared_from_this<search> {
   void read(const sessions& some) {
     std::vector<operate::client_facts> found;
     for (const session_actor& s : some) {
-      operate::client_facts f{session_of(s)->facts(), {}};
-      if (!what_.matches(f)) continue;
-      if (!what_.topic.empty()) f.filters = filters_of(*session_of(s), what_.topic);
-      if (what_.topic.empty() || !f.filters.empty()) found.push_back(std::move(f));
+      std::vector<operate::subscription_facts> filters;
+      if (!what_.topic.empty()) filters = filters_of(*session_of(s), what_.topic);
+      if (!what_.topic.empty() && filters.empty()) continue;
+      operate::client_facts f{session_of(s)->facts(), std::move(filters)};
+      if (what_.matches(f)) found.push_back(std::move(f));
     }
     reactor().post([me = shared_from_this(), found = std::move(found)]() mutable {
       me->add(std::move(found));
@@ -147,6 +183,7 @@ class search : public std::enable_shared_from_this<search> {
   size_t due_ = 0;  // reactors that still read sessions
   uint64_t until_ms_ = 0;
   bool uses_index_ = false;
+  std::optional<std::set<operate::client_place>> subscribers_;  // none: any session may be one
   std::atomic<bool> has_large_user_{false};
   operate::client_page page_;
 };
@@ -213,8 +250,7 @@ void end_unless_reconnected(registry& r, const registry_entry& checked,
   const std::string client_id(checked.client_id());
   const registry_entry* e = r.find(client_id);
   if (!e || e->who != checked.who || e->epoch != checked.epoch) return done(false);
-  e->who->attach_functor([done] { done(true); });
-  r.end_for_operator(client_id);
+  r.end_for_operator(client_id, [done] { done(true); });
 }
 
 }  // namespace
@@ -233,8 +269,10 @@ void list_clients(node_context& n, operate::client_query what,
 void list_clients_without_indexing(node_context& n, operate::client_query what,
                                    std::function<void(operate::client_page)> done) {
   const bool uses_index = !what.user.empty() && has_user_index(n);
+  const bool has_topic = !what.topic.empty() && mqtt::valid_topic_name(what.topic);
   const auto s = std::make_shared<search>(n, std::move(what), std::move(done));
-  uses_index ? s->use_index() : s->go_on();
+  if (uses_index) return s->use_index();
+  has_topic ? s->ask_shard() : s->go_on();
 }
 
 void list_connected_clients(node_context& n, std::vector<std::string> users, size_t most,
@@ -258,12 +296,7 @@ void list_subscriptions(node_context& n, const std::string& client_id,
 void end_client_session(node_context& n, const std::string& client_id, std::function<void()> done) {
   const size_t at = n.registry_of(client_id);
   n.reactors[at]->post([&n, at, client_id, done = std::move(done)] {
-    registry& r = registry_on(n, at);
-    const registry_entry* e = r.find(client_id);
-    if (e) e->who->attach_functor([done] { done(); });
-    const bool was_there = e != nullptr;
-    r.end_for_operator(client_id);
-    if (!was_there) done();
+    registry_on(n, at).end_for_operator(client_id, done);
   });
 }
 

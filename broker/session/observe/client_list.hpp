@@ -5,6 +5,7 @@
 // A search looks at some sessions in each turn of a reactor, so a million of them hold up nobody.
 // If it takes long, the page has what was found by then, and the next page goes on from there.
 // The first search for a user builds an index (user_index.hpp), which serves the later ones.
+// A search for the subscribers of a topic asks its shard.
 #pragma once
 
 #include <functional>

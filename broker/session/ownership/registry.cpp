@@ -150,9 +150,9 @@ bool registry::end_if_unused(const forget_session& f) {
   return true;
 }
 
-void registry::end_for_operator(const std::string& client_id) {
+void registry::end_for_operator(const std::string& client_id, const std::function<void()>& ended) {
   node_.storage->session_evicted(*this, client_id);
-  ownership_->evict(client_id);
+  ownership_->evict(client_id, ended);
   handled();
 }
 

@@ -70,8 +70,8 @@ class registry : public pinned<registry_actor::base> {
 
   // -- for operators, on this registry's thread --
   const session_table& sessions() const { return sessions_; }
-  // Ends the client's session and its connection.
-  void end_for_operator(const std::string& client_id);
+  // Ends the client's session and its connection, as registry_ownership::evict().
+  void end_for_operator(const std::string& client_id, const std::function<void()>& ended);
 
  private:
   void handled() override {

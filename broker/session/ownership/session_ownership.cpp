@@ -17,9 +17,10 @@ void registry_ownership::acquire(open_session& o) {
 
 void registry_ownership::release(const forget_session& f) { registry_.end_if_unused(f); }
 
-void registry_ownership::evict(const std::string& client_id) {
+void registry_ownership::evict(const std::string& client_id, const std::function<void()>& ended) {
   const registry_entry* e = registry_.find(client_id);
-  if (!e) return;
+  if (!e) return ended();
+  e->who->attach_functor([ended] { ended(); });
   registry_.send(e->who, disconnect_client{client_id, mqtt::reason::administrative_action,
                                            "an operator has ended its session"});
   registry_.end(*e, end_reason::deleted);  // as with a clean start: its will is published

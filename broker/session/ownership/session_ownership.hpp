@@ -35,8 +35,8 @@ class registry_ownership {
   virtual void release(const forget_session& f);
   // The node shuts down, and its clients are disconnected.
   virtual void drain(const hand_over_sessions&) {}
-  // An operator ends the session.
-  virtual void evict(const std::string& client_id);
+  // An operator ends the session. `ended` runs on any thread, if that succeeds or there is none.
+  virtual void evict(const std::string& client_id, const std::function<void()>& ended);
   // The will of a client whose node has died is due, unless the client has connected since.
   virtual void recover_will(const publish_orphan& o);
 

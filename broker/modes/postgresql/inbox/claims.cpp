@@ -45,6 +45,7 @@ void drop_abandoned(pending_connect& c) {
 
 void supersede(pending_connect& earlier, pending_connect& later) {
   later.ends_session |= earlier.ends_session;
+  for (auto& ended : earlier.when_ended) later.when_ended.push_back(std::move(ended));
   drop_abandoned(earlier);
 }
 
@@ -221,7 +222,10 @@ void claims::claimed(const claim_result& r) {
     return advance(id);
   }
   hold(r.granted);
-  if (r.outcome == claim_outcome::will_first) requeue(e, std::exchange(e.admitted, nullptr));
+  if (r.outcome == claim_outcome::will_first)
+    requeue(e, std::exchange(e.admitted, nullptr));
+  else
+    for (const auto& ended : std::exchange(e.admitted->when_ended, {})) ended();
   if (r.outcome == claim_outcome::created)
     loaded({.id = id, .client_id = e.client_id});
   else

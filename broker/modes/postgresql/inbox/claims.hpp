@@ -32,6 +32,7 @@ struct pending_connect {
   std::string presence = {};  // as in claim_request
   uint64_t since_ms = 0;
   bool ends_session = false;  // an operator's request, or a CONNECT that has replaced one
+  std::vector<std::function<void()>> when_ended = {};  // of those requests
 };
 
 class claims {

@@ -30,7 +30,7 @@ class leased_registry final : public registry_ownership {
   }
 
   // As a clean start without a client, so it works wherever the session is.
-  void evict(const std::string& client_id) override {
+  void evict(const std::string& client_id, const std::function<void()>& ended) override {
     if (const registry_entry* e = registry_.find(client_id))
       registry_.send(e->who, disconnect_client{client_id, mqtt::reason::administrative_action,
                                                "an operator has ended its session"});
@@ -39,7 +39,7 @@ class leased_registry final : public registry_ownership {
     });
     auto request = std::make_shared<connect_request>();
     request->client_id = client_id;
-    claim({.what = {nullptr, std::move(request)}, .ends_session = true});
+    claim({.what = {nullptr, std::move(request)}, .ends_session = true, .when_ended = {ended}});
   }
 
  private:

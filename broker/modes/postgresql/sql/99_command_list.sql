@@ -12,41 +12,41 @@ DECLARE
   until CONSTANT timestamptz := clock_timestamp() + interval '5 ms';
   client_rows_max CONSTANT int := 200;
   last_number CONSTANT bigint := 9223372036854775807;
-  owner uuid; wanted uuid; above bigint; taken int; bytes bigint := 0;
+  owner uuid; previous uuid; at_number bigint; taken int; bytes bigint := 0;
 BEGIN
-  FOR owner IN SELECT k.id FROM command_client k WHERE k.id >= after_client ORDER BY k.id LOOP
-    above := CASE WHEN owner = after_client THEN after_number ELSE -1 END;
-    CONTINUE WHEN above = last_number;
-    IF command_id <> '' THEN
-      -- As command_key() in ../commands/database_store.cpp.
-      wanted := encode(substr(uuid_send(owner), 1, 4) ||
-                       substr(sha256(uuid_send(owner) || command_id), 5, 12), 'hex');
-      place := uuid_send(owner) || int8send(last_number);
-      SELECT x.record INTO record FROM command x WHERE x.id = wanted;
-      IF FOUND THEN
-        RETURN NEXT;
-        bytes := bytes + length(record);
+  -- One statement for all clients, which yields a row also for a client without a match.
+  FOR owner, at_number, record IN SELECT k.id, m.number, m.record
+    FROM (SELECT c.id, CASE WHEN c.id = after_client THEN after_number ELSE -1 END AS above
+          FROM command_client c WHERE c.id >= after_client ORDER BY c.id) k LEFT JOIN LATERAL (
+      -- The key is that of command_key() in ../commands/database_store.cpp.
+      SELECT last_number AS number, x.record FROM command x
+      WHERE command_id <> '' AND k.above < last_number AND x.id = encode(
+        substr(uuid_send(k.id), 1, 4) || substr(sha256(uuid_send(k.id) || command_id), 5, 12), 'hex')::uuid
+      UNION ALL (
+        (SELECT x.number, x.record FROM command x
+         WHERE command_id = '' AND true = ANY(opens) AND x.is_open AND x.client = k.id AND x.number > k.above
+         ORDER BY x.number LIMIT client_rows_max)
+        UNION ALL
+        (SELECT x.number, x.record FROM command x
+         WHERE command_id = '' AND false = ANY(opens) AND NOT x.is_open AND x.client = k.id AND x.number > k.above
+         ORDER BY x.number LIMIT client_rows_max)
+        ORDER BY number)) m ON true
+    ORDER BY k.id
+  LOOP
+    IF owner IS DISTINCT FROM previous THEN
+      IF previous > after_client AND clock_timestamp() >= until THEN  -- each call makes progress
+        RETURN QUERY SELECT uuid_send(previous) || int8send(last_number), NULL::bytea;
+        RETURN;
       END IF;
-    ELSE
-      taken := 0;
-      FOR place, record IN SELECT uuid_send(owner) || int8send(m.number), m.record
-        FROM unnest(opens) u(is_open), LATERAL (
-          SELECT x.number, x.record FROM command x
-          WHERE x.is_open = u.is_open AND x.client = owner AND x.number > above
-          ORDER BY x.number LIMIT client_rows_max) m
-        ORDER BY m.number
-      LOOP
-        RETURN NEXT;
-        taken := taken + 1;
-        bytes := bytes + length(record);
-        IF taken = client_rows_max OR bytes >= bytes_max THEN
-          RETURN QUERY SELECT place, NULL::bytea;
-          RETURN;
-        END IF;
-      END LOOP;
+      previous := owner; taken := 0;
     END IF;
-    IF bytes >= bytes_max OR clock_timestamp() >= until THEN
-      RETURN QUERY SELECT uuid_send(owner) || int8send(last_number), NULL::bytea;
+    CONTINUE WHEN record IS NULL;
+    place := uuid_send(owner) || int8send(at_number);
+    RETURN NEXT;
+    taken := taken + 1;
+    bytes := bytes + length(record);
+    IF taken = client_rows_max OR bytes >= bytes_max THEN
+      RETURN QUERY SELECT place, NULL::bytea;
       RETURN;
     END IF;
   END LOOP;

@@ -221,7 +221,8 @@ TEST_F(RoutesTest, TheNodeTellsItsFacts) {
                 "\"retainedMessages\":6,"
                 "\"reactors\":2,\"state\":\"ready\",\"reasons\":[],"
                 "\"roles\":\"none\",\"storeRefuses\":false,\"configurationRefused\":false,"
-                "\"loginServiceFails\":false,\"jwtKeys\":\"\"}\n");
+                "\"loginServiceFails\":false,\"jwtKeys\":\"\","
+                "\"messagesIn\":0,\"messagesOut\":0}\n");
 }
 TEST_F(RoutesTest, EveryRouteOfTheApiRefusesAnUnknownParameter) {
   size_t refused = 0;

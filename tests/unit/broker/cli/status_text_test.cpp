@@ -37,8 +37,8 @@ TEST(StatusText, ANodeIsShownWithWhatIsWrong) {
   s.node.set_subscriptions(5);
   s.node.mutable_overload()->set_state("normal");
   s.node.mutable_overload()->set_memory_bytes(35e6);
-  s.received = 100;
-  s.sent = 200;
+  s.node.set_messages_in(100);
+  s.node.set_messages_out(200);
   *s.rules.add_rules() = rule("a", "running");
   *s.rules.add_rules() = rule("b", "retrying", "there is no topic");
   *s.rules.add_rules() = rule("c", "running");

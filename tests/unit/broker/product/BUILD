@@ -6,6 +6,7 @@ dunlin_test(
     srcs = glob(["*_test.cpp"]),
     deps = [
         "//broker/access",
+        "//broker/access/catalog",
         "//broker/product",
         "//proto:config",
     ],

@@ -19,6 +19,9 @@ class OpenApi : public ::testing::Test {
     keys_->add("key", "secret");
     configured_.set_instance("inst");
     configured_.add_topics("home");
+    const auto calls = std::make_shared<api::catalog_calls>();
+    calls->items = [this] { return items_.get(); };
+    calls->on_worker = [](const std::function<void()>& f) { f(); };
     api_ = make_openapi({.ask =
                              [this](const api::request& r, const api::respond& done) {
                                asked_.push_back(r.method + " " + r.path);
@@ -27,7 +30,8 @@ class OpenApi : public ::testing::Test {
                          .configured = [this] { return configured_; },
                          .keys = [this] { return keys_; },
                          .now_ms = [] { return now_ms; },
-                         .new_id = [this] { return "id" + std::to_string(++ids_); }});
+                         .new_id = [this] { return "id" + std::to_string(++ids_); },
+                         .catalog_calls = calls});
   }
   // Signs the call as the older SDKs do. `parameters`: "A=1&B=2", encoded.
   api::response call(const std::string& action, const std::string& parameters,
@@ -53,6 +57,8 @@ class OpenApi : public ::testing::Test {
 
   std::shared_ptr<access::product_keys> keys_ =
       std::make_shared<access::product_keys>(std::vector<std::string>{"home"});
+  const std::unique_ptr<catalog::store> items_ =
+      catalog::open({.path = ::testing::TempDir() + "/openapi"}).value();
   proto::Product configured_;
   std::vector<std::string> asked_;
   api::response node_answer_{200, "application/json", R"({"secret": "s"})"};
@@ -85,15 +91,14 @@ const expected_call table[] = {
     {"GetDeviceCredential", "ClientId=a", "GET /api/v1/devices/a", "\"DeviceAccessKeySecret\""},
     {"RefreshDeviceCredential", "ClientId=a", "GET /api/v1/devices/a", "\"DeviceCredential\""},
     {"UnRegisterDeviceCredential", "ClientId=a", "DELETE /api/v1/devices/a", "RequestId"},
-    {"ListDeviceCredentialClientId", "GroupId=GID_a&PageSize=10", "GET /api/v1/devices",
-     "\"ClientIdList\":[]"},
+    {"ListDeviceCredentialClientId", "GroupId=GID_a&PageSize=10", "", "\"ClientIdList\":[]"},
     {"AddCustomAuthIdentity", "Username=u&Secret=s&SignMode=SIGNED&IdentityType=USER",
      "GET /api/v1/users/u", "\"Success\":true"},
     {"UpdateCustomAuthIdentity", "Username=u&Secret=s&SignMode=SIGNED&IdentityType=USER",
      "GET /api/v1/users/u", "\"Success\":true"},
     {"DeleteCustomAuthIdentity", "Username=u&IdentityType=USER", "GET /api/v1/users/u",
      "\"Success\":true"},
-    {"QueryCustomAuthIdentity", "Size=10", "GET /api/v1/users", "\"Success\":true"},
+    {"QueryCustomAuthIdentity", "Size=10", "", "\"Success\":true"},
     {"AddCustomAuthPermission",
      "Identity=u&IdentityType=USER&Topic=home%2F%23&PermitAction=PUB_SUB&Effect=ALLOW",
      "GET /api/v1/users/u", "\"Success\":true"},
