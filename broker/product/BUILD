@@ -22,3 +22,9 @@ dunlin_library(
         "//third_party:protobuf",
     ],
 )
+
+filegroup(
+    name = "actions",
+    srcs = glob(["*_actions.cpp"]),
+    visibility = ["//tests/bench:__pkg__"],
+)

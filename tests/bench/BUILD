@@ -60,8 +60,10 @@ sh_test(
     data = [
         ":brokers",
         "//broker:dunlin",
+        "//broker/product:actions",
         "//load:dunlin-load",
-    ],
+        "//tests/e2e:kit",
+    ] + glob(["interfaces*"]),
     tags = ["cpu:2"],
 )
 

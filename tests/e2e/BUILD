@@ -19,3 +19,9 @@ dunlin_test(
         "//broker/api",
     ],
 )
+
+filegroup(
+    name = "kit",
+    srcs = glob(["kit/*.py"]),
+    visibility = ["//tests/bench:__pkg__"],
+)

@@ -10,10 +10,6 @@ import subprocess
 from dataclasses import dataclass
 from pathlib import Path
 
-from cryptography import x509
-from cryptography.hazmat.primitives import hashes, serialization
-from cryptography.hazmat.primitives.asymmetric import ec
-
 
 def openssl(*arguments, cwd=None):
     done = subprocess.run(["openssl", *map(str, arguments)], cwd=cwd, capture_output=True, text=True, timeout=60)
@@ -91,6 +87,11 @@ class Authority:
 
 def plain_certificate(ca, name, seconds=3600):
     """Without extensions, so also without an authority key identifier."""
+    # Imported here, because benchmarks use the rest of this file without that package.
+    from cryptography import x509
+    from cryptography.hazmat.primitives import hashes, serialization
+    from cryptography.hazmat.primitives.asymmetric import ec
+
     issuer = x509.load_pem_x509_certificate(ca.certificate.read_bytes())
     key, now = ec.generate_private_key(ec.SECP256R1()), datetime.datetime.now(datetime.UTC)
     made = x509.CertificateBuilder(
