@@ -12,6 +12,9 @@ namespace dunlin::core {
 inline constexpr uint32_t page_messages_max = 500;
 inline constexpr unsigned page_number_bits = 52;
 
+// In the number of a page whose messages were set aside, and so have an order of their own.
+inline constexpr uint64_t aside_page_bit = uint64_t{1} << (page_number_bits - 1);
+
 inline bool is_in_log(uint64_t number) { return number >> 62 == 0; }
 inline bool is_page(uint64_t number) { return number >> 62 == 3; }
 inline uint64_t paged_number(uint64_t unused_number) { return uint64_t{2} << 62 | unused_number; }

@@ -31,6 +31,11 @@ struct session_backlog : backlog {
   std::vector<std::shared_ptr<backlog>> returned;  // they precede it, the last one first
 };
 
+struct aside_backlog : backlog {
+  using backlog::backlog;
+  std::vector<store::entry> unwritten;  // until store_set_aside()
+};
+
 // The key of what a session has set aside, among the backlogs of its reactor.
 uint64_t aside_key(session_base& s) { return ~s.status().queue.load(); }
 
@@ -169,9 +174,11 @@ void disk_queue::take_answer(const backlog::answer& a) {
   if (!rest_) return;
   core::tally t;
   backlog::result r = a(t);
-  const bool can_read = r.can_read, can_let_go = r.can_let_go;
+  const bool has_read = r.can_read, can_let_go = r.can_let_go;
+  const size_t parts = returned(rest_).size();
   give(std::move(r), t);
   end_if_empty();
+  const bool can_read = has_read || (rest_ && returned(rest_).size() < parts);
   if (can_let_go) let_go();  // more may have come meanwhile
   if (!can_read) return;
   if (rest_ && (session_.connection() || !when_empty(rest_).empty())) refill();
@@ -230,7 +237,7 @@ bool disk_queue::take(core::delivery& d, const core::outgoing::limits& l, uint64
   const auto is_full = [&](const room& gone) {
     // The session's own backlog takes no room from its groups.
     core::amount length;
-    if (rest_) length = d.share ? rest_->waiting().of_share(d.share) : rest_->length();
+    if (rest_) length = d.share ? rest_->waiting().of_share(d.share) : whole_length(rest_);
     length +=
         {first.queued_messages() + 1 - gone.messages, first.queued_bytes() + size - gone.bytes};
     return (length - deliveries_.base()).exceeds({l.messages_max, l.bytes_max}) &&
@@ -343,17 +350,30 @@ void disk_queue::take_shared(uint32_t share, backlog& to) {
   end_if_empty();
 }
 
-void disk_queue::set_aside(core::delivery&& d) {
-  std::shared_ptr<backlog>& aside = (*queues_of(session_))[aside_key(session_)];
+void set_aside_on_disk(session_base& s, core::delivery d) {
+  std::shared_ptr<backlog>& aside = (*queues_of(s))[aside_key(s)];
   if (!aside) {
-    aside = std::make_shared<backlog>(session_.node(), session_.status().queue);
-    aside->attach(session_.home(), [&b = *aside](const backlog::answer& a) {
+    aside = std::make_shared<aside_backlog>(s.node(), s.status().queue, core::aside_page_bit);
+    aside->attach(s.home(), [&b = *aside](const backlog::answer& a) {
       core::tally t;
       if (a(t).can_let_go) b.let_go(in_memory_offline, false);
     });
   }
-  aside->add(std::move(d));
-  aside->let_go(in_memory_offline, false);
+  d.msg = d.msg->under(d.msg->topic());  // no message object may be in two requests
+  d.stored = true;
+  static_cast<aside_backlog&>(*aside).unwritten.push_back({s.status().queue, std::move(d), true});
+}
+
+void store_set_aside(session_base& s, core::tally& t) {
+  const auto found = queues_of(s)->find(aside_key(s));
+  if (found == queues_of(s)->end()) return;
+  auto& aside = static_cast<aside_backlog&>(*found->second);
+  if (aside.unwritten.empty()) return;
+  for (const store::entry& e : aside.unwritten) aside.add(core::delivery(e.what));
+  s.node().disk->write({.add = std::exchange(aside.unwritten, {}),
+                        .queue = s.status().queue,
+                        .finished = std::exchange(t.finished, {})});
+  aside.let_go(in_memory_offline, false);
 }
 
 void disk_queue::return_set_aside() {

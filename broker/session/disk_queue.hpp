@@ -27,6 +27,12 @@ core::amount length_on_disk(session_base& s);
 const core::long_queue& waiting_on_disk(session_base& s);
 core::amount expired_on_disk(session_base& s);  // of the first ones
 
+// As session_storage::set_aside(). The copy is stored under the session's queue, so after a restart
+// it is in that queue like any other message.
+void set_aside_on_disk(session_base& s, core::delivery d);
+// Stores the copies and finishes their originals in one write, so that no crash leaves both.
+void store_set_aside(session_base& s, core::tally& t);
+
 class disk_queue {
  public:
   disk_queue(session_base& s, deliveries& d);
@@ -52,9 +58,7 @@ class disk_queue {
   void keep_only(const backlog::topic_filter& f);
   void purge(const backlog::topic_filter& f);
   void take_shared(uint32_t share, backlog& to);
-  // As in session_storage. The store has the message under the session's queue, so after a restart
-  // it is in that queue like any other. Those that return precede the backlog.
-  void set_aside(core::delivery&& d);
+  // Those messages precede the backlog.
   void return_set_aside();
   // Calls f when everything is in memory; false: it is by now, and f is not called.
   bool when_all_is_in_memory(std::function<void()> f);

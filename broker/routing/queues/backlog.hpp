@@ -43,7 +43,8 @@ class backlog : public std::enable_shared_from_this<backlog> {
   // An answer of the store. The owner has to call it at once.
   using answer = std::function<result(core::tally&)>;
 
-  backlog(routing_context& n, uint64_t queue) : node_(n), queue_(queue) {}
+  // `page_bits` are set in the numbers of its pages.
+  backlog(routing_context& n, uint64_t queue, uint64_t page_bits = 0) : node_(n), queue_(queue), page_bits_(page_bits) {}
   // Before anything that asks the store.
   void attach(net::reactor& home, std::function<void(const answer&)> owner) {
     home_ = &home;
@@ -118,7 +119,7 @@ class backlog : public std::enable_shared_from_this<backlog> {
   std::function<void(Argument)> later(F f);
 
   routing_context& node_;
-  const uint64_t queue_;
+  const uint64_t queue_, page_bits_;
   net::reactor* home_ = nullptr;
   std::function<void(const answer&)> owner_;
   core::long_queue waiting_;

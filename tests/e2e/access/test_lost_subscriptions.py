@@ -365,6 +365,27 @@ def test_a_fleet_returns_together_to_its_withheld_messages(deploy, ending):
     assert received_by_all(connect_all()) == [["0", "1", "2"]] * 40
 
 
+def test_a_crash_repeats_no_withheld_message_of_qos_2(deploy):
+    node = deploy.single({"access": permissions("#")})
+    c, p = phone(node), Wire.open(node.port, "p", 5)
+    c.subscribe("kept", 1)
+    c.subscribe("room", 2)
+    c.go_offline()
+    for n, topic in enumerate(["room", "kept", "room"]):
+        p.publish_acked(topic, str(n), 2)
+    permit(node, permissions("kept"))
+    c = phone(node)
+    assert c.expect("publish").payload == b"1"  # and it is not acknowledged
+    if deploy.database:
+        await_equal(lambda: deploy.database.sql("SELECT max(acked) FROM dunlin.session"), "1")
+    p.publish_acked("nobody", retain=True)  # a sync
+    node.kill9()
+    node.config["access"] = permissions("#")
+    c = phone(node.start())
+    Wire.open(node.port, "p", 5).publish_acked("kept", "end")
+    assert sorted(m.payload for m in before_end(c)) == [b"0", b"1", b"2"]
+
+
 def test_withheld_messages_end_with_their_session(deploy):
     node, c, withheld = passing_a_long_queue(deploy, 20_000)
     c.go_offline()

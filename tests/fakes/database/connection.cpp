@@ -94,7 +94,7 @@ class database_connection::store final : public inbox::shared_store {
     read(loads, std::move(done),
          [groups](tables& t, int32_t) { return t.find_absent_members(groups); });
   }
-  void set_aside(const inbox::withheld_chunk&, reply<bool>) override {
+  void set_aside(const std::vector<inbox::withheld_chunk>&, reply<bool>) override {
     DUNLIN_INVARIANT(false);  // no simulation changes a role
   }
   void return_held(const inbox::absent_member& m, reply<int64_t> done) override {

@@ -135,11 +135,8 @@ bool disk_storage::purge(client_host& s, const topic_filter& f) {
   return false;
 }
 
-// Writes keep their order, so the copy is stored before the original is finished.
 bool disk_storage::set_aside(client_host& s, const core::delivery& d) {
-  std::vector<core::delivery> copy{d};
-  store_messages(s, copy);
-  backlog_of(s).set_aside(std::move(copy.front()));
+  set_aside_on_disk(s, d);
   return true;
 }
 
@@ -165,6 +162,8 @@ void disk_storage::note_length(session_base& s) {
 }
 
 void disk_storage::progress(session_base& s, core::tally& t) {
+  if (t.refused > 0) [[unlikely]]
+    store_set_aside(s, t);
   store_progress(s, t);
   note_length(s);
   if ((s.hook() || t.sent[2] > 0) && node_.disk->keeps_exchanges()) [[unlikely]]

@@ -59,9 +59,10 @@ std::vector<pages::listed> pages::start(const segments::lives& l) {
     if (goes) to_delete_.push_back(page);
     return goes;
   });
-  absl::flat_hash_map<std::pair<uint64_t, uint32_t>, uint64_t> lowest;  // by queue and share
+  absl::flat_hash_map<std::tuple<uint64_t, uint32_t, bool>, uint64_t> lowest;
   for (auto p = all.rbegin(); p != all.rend(); ++p) {
-    uint64_t& order = lowest.try_emplace({p->queue, p->what.share()}, p->order).first->second;
+    const bool is_aside = (p->what.number & core::aside_page_bit) != 0;
+    uint64_t& order = lowest.try_emplace({p->queue, p->what.share(), is_aside}, p->order).first->second;
     p->order = order = std::min(order, p->order);
   }
   const auto place = [](const listed& p) { return std::pair(p.queue, p.order); };

@@ -1,5 +1,6 @@
 #include "broker/modes/postgresql/inbox/coordinator.hpp"
 
+#include "broker/modes/postgresql/inbox/aside_writer.hpp"
 #include "broker/modes/postgresql/inbox/claims.hpp"
 #include "broker/modes/postgresql/inbox/groups.hpp"
 #include "broker/modes/postgresql/inbox/kept_messages.hpp"
@@ -40,7 +41,8 @@ coordinator::coordinator(caf::actor_config& c, node_context& n, service& s)
       writer_(std::make_unique<inbox::writer>(*this)),
       reader_(std::make_unique<inbox::reader>(*this)),
       groups_(std::make_unique<inbox::groups>(*this)),
-      kept_(std::make_unique<kept_messages>(*this)) {}
+      kept_(std::make_unique<kept_messages>(*this)),
+      aside_(std::make_unique<aside_writer>(*this)) {}
 
 coordinator::~coordinator() = default;
 
@@ -94,6 +96,7 @@ void coordinator::handled() {
   claims_->flush();
   writer_->flush();
   kept_->flush();
+  aside_->flush();
   groups_->flush();
   reader_->flush();
 }

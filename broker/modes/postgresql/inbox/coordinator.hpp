@@ -6,6 +6,7 @@
 //   reader.hpp         mail, and chunks out of inboxes
 //   groups.hpp         messages of shared subscriptions to members that have room
 //   kept_messages.hpp  retained and delayed messages
+//   aside_writer.hpp   messages that connected clients may not receive now
 //
 // Each part has one call of a kind under way while the next batch collects. Sessions
 // (messages.hpp) and the store reach the parts through the mailbox, so everything from one sender
@@ -30,6 +31,7 @@
 
 namespace dunlin::inbox {
 
+class aside_writer;
 class claims;
 class coordinator;
 class groups;
@@ -86,6 +88,7 @@ class coordinator final : public pinned<coordinator_actor::base> {
   inbox::reader& reader() const { return *reader_; }
   inbox::groups& groups() const { return *groups_; }
   kept_messages& kept() const { return *kept_; }
+  aside_writer& aside() const { return *aside_; }
   const cluster_view& view() const { return view_; }
 
   void on_beat(cluster_view v);
@@ -123,6 +126,7 @@ class coordinator final : public pinned<coordinator_actor::base> {
   std::unique_ptr<inbox::reader> reader_;
   std::unique_ptr<inbox::groups> groups_;
   std::unique_ptr<kept_messages> kept_;
+  std::unique_ptr<aside_writer> aside_;
   net::member_timer<&coordinator::tick> timer_{*this};
 };
 

@@ -4,6 +4,7 @@
 #include <memory>
 #include <utility>
 
+#include "broker/modes/postgresql/inbox/aside_writer.hpp"
 #include "broker/modes/postgresql/inbox/claims.hpp"
 #include "broker/modes/postgresql/inbox/groups.hpp"
 #include "broker/modes/postgresql/inbox/pack.hpp"
@@ -76,8 +77,8 @@ struct request_server {
     else
       co.writer().report(r.of, r.done, r.caught_up);
   }
-  void operator()(const requests::set_aside& r) const {
-    co.store().set_aside(r.what, [reply = reply_with(events::stored_aside{})](bool) { reply(); });
+  void operator()(requests::set_aside& r) const {
+    co.aside().write(std::move(r.what), reply_with(events::stored_aside{}));
   }
   void operator()(requests::await_lease) const { co.when_leased(reply_with(events::leased{})); }
 

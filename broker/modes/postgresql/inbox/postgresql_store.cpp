@@ -98,7 +98,7 @@ class postgresql_store : public shared_store {
   void load_routes(int64_t after_version, reply<route_update> done) override;
   void match(match_request r, reply<match_result> done) override;
   void append(std::shared_ptr<const append_request> r, reply<append_result> done) override;
-  void set_aside(const withheld_chunk& c, reply<bool> done) override;
+  void set_aside(const std::vector<withheld_chunk>& all, reply<bool> done) override;
   void poll(poll_request r, reply<poll_result> done) override;
   void take(std::vector<take_request> all, queue_limits limits,
             reply<std::vector<take_result>> done) override;
@@ -358,11 +358,12 @@ void postgresql_store::append(std::shared_ptr<const append_request> r, reply<app
   db_.messages().write("append", std::move(p), decoded_write(std::move(done), to_append_result));
 }
 
-void postgresql_store::set_aside(const withheld_chunk& c, reply<bool> done) {
-  parameters p(named("session_id", c.of.id), named("held_claim", c.of.claim),
-               named("first", static_cast<int64_t>(c.first)),
-               named("pack_count", static_cast<int32_t>(c.count)), named("pack", bytea{c.messages}),
-               named("pack_expires_ms", c.expires_ms));
+void postgresql_store::set_aside(const std::vector<withheld_chunk>& all, reply<bool> done) {
+  parameters p(named("queues", column<int64_t>(all, &withheld_chunk::queue)),
+               named("firsts", column<int64_t>(all, &withheld_chunk::first)),
+               named("counts", column<int32_t>(all, &withheld_chunk::count)),
+               named("packs", column<bytea>(all, &withheld_chunk::messages)),
+               named("expiries", column<int64_t>(all, &withheld_chunk::expires_ms)));
   const auto confirm = [done = std::move(done)](const absl::StatusOr<std::string>& result) {
     if (result.ok()) done(true);
   };

@@ -325,8 +325,8 @@ void session_link::on(events::flushed) {
 
 void session_link::release_if_done() {
   core::session_state& state = session_.state();
-  if (!phase_.release(state.from_client.unanswered() > 0 || command_writes_ + aside_writes_ > 0))
-    return;
+  if (aside_writes_ > 0) return;
+  if (!phase_.release(state.from_client.unanswered() > 0 || command_writes_ > 0)) return;
   // A client that has returned in time must not lose the race against the rest of its will delay.
   const bool has_returned = order_.pending_end() == core::packet_order::ending::taken_over;
   const uint64_t will_waited_s = has_returned ? 0 : closed_for_ms_ / 1000;

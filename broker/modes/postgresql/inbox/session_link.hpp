@@ -124,6 +124,7 @@ class session_link final : public session_hook, private subscription_rounds::eff
   void continue_replay();
 
   // -- session_link_delivery.cpp --
+  void write_aside();
   uint64_t known_end() const;  // of the inbox, as far as this node knows
   void inbox_changed();
   bool may_send_from_inbox();

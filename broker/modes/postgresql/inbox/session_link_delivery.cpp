@@ -61,12 +61,20 @@ bool session_link::intercept(deliver& d) {
 }
 
 void session_link::set_aside(const core::delivery& d) {
-  if (!aside_)
-    aside_ = std::make_unique<withheld_chunk>(withheld_chunk{granted_, cursor_.last_popped()});
+  const uint64_t position = cursor_.last_popped();
+  // After a crash, a chunk with a gap may repeat messages that the inbox still has.
+  if (aside_ && d.qos == 2 && position != aside_->first + aside_->count) write_aside();
+  if (!aside_) aside_ = std::make_unique<withheld_chunk>(withheld_chunk{granted_.queue, position});
   const int64_t offset_ms = shared_.store->wall_clock_offset_ms();
   pack_delivery(d, offset_ms, aside_->messages);
   ++aside_->count;
   aside_->expires_ms = std::max(aside_->expires_ms, expiry_of(*d.msg, offset_ms));
+}
+
+void session_link::write_aside() {
+  ++aside_writes_;
+  request(requests::set_aside{std::move(*aside_)});
+  aside_.reset();
 }
 
 void session_link::on(events::stored_aside) {
@@ -142,10 +150,7 @@ void session_link::refill() {
 }
 
 void session_link::report() {
-  if (const auto full = std::move(aside_)) {
-    ++aside_writes_;
-    request(requests::set_aside{std::move(*full)});
-  }
+  if (aside_) write_aside();
   if (!phase_.is_connected() || aside_writes_ > 0) return;
   if (const auto due = cursor_.report(session_.state().to_client))
     request(requests::report_progress{granted_, due->done, due->urgent,

@@ -305,7 +305,7 @@ struct chunk {
 };
 // Messages that the owner passes without sending them (sql/99_l_withheld.sql).
 struct withheld_chunk {
-  grant of = {};
+  int64_t queue = 0;
   uint64_t first = 0;  // the position of its first message
   uint32_t count = 0;
   int64_t expires_ms = 0;
@@ -438,7 +438,7 @@ class shared_store {
 
   virtual void match(match_request r, reply<match_result> done) = 0;
   virtual void append(std::shared_ptr<const append_request> r, reply<append_result> done) = 0;
-  virtual void set_aside(const withheld_chunk& c, reply<bool> done) = 0;
+  virtual void set_aside(const std::vector<withheld_chunk>& all, reply<bool> done) = 0;
   virtual void poll(poll_request r, reply<poll_result> done) = 0;
   virtual void take(std::vector<take_request> all, queue_limits limits,
                     reply<std::vector<take_result>> done) = 0;

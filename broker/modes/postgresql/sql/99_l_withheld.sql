@@ -4,14 +4,13 @@
 -- it has passed them. Such a chunk begins at the position that its first message had in the inbox.
 -- They return to the end of the inbox when the session goes offline or gets another owner.
 
-CREATE FUNCTION set_aside(n int, session_id uuid, held_claim bigint, first bigint, pack_count int,
-                          pack bytea, pack_expires_ms bigint) RETURNS bytea
-LANGUAGE plpgsql SET enable_seqscan = off AS $$
+CREATE FUNCTION set_aside(n int, queues bigint[], firsts bigint[], counts int[], packs bytea[],
+                          expiries bigint[]) RETURNS bytea LANGUAGE plpgsql AS $$
 BEGIN
   INSERT INTO chunk(queue, last, expires_ms, count, size, messages)
-    SELECT -s.queue, first + pack_count, pack_expires_ms, pack_count, length(pack), pack
-      FROM session s WHERE s.id = session_id AND s.claim = held_claim AND s.node = n FOR SHARE;
-  IF FOUND THEN PERFORM count_bytes(length(pack)); END IF;
+    SELECT -u.queue, u.first + u.count, u.expires_ms, u.count, length(u.pack), u.pack
+      FROM unnest(queues, firsts, counts, packs, expiries) u(queue, first, count, pack, expires_ms);
+  PERFORM count_bytes(sum(length(pack))) FROM unnest(packs) pack;
   RETURN NULL;
 END $$;
 
@@ -37,9 +36,9 @@ DECLARE moved record; chunks_max constant int := 50000;
 BEGIN
   WITH returned AS (
     UPDATE chunk c SET queue = s.queue, last = s.next + k.through
-      FROM (SELECT last, sum(count) OVER (ORDER BY last) AS through FROM chunk WHERE queue = -s.queue
-            ORDER BY last LIMIT chunks_max) k
-      WHERE c.queue = -s.queue AND c.last BETWEEN k.last AND k.last RETURNING c.count, c.size)
+      FROM (SELECT queue, last, sum(count) OVER (ORDER BY last) AS through FROM chunk
+            WHERE queue = -s.queue ORDER BY last LIMIT chunks_max) k
+      WHERE c.queue = ANY(ARRAY[k.queue]) AND c.last BETWEEN k.last AND k.last RETURNING c.count, c.size)
   SELECT sum(count) AS messages, sum(size) AS bytes INTO moved FROM returned;
   s.next := s.next + moved.messages;
   s.messages := s.messages + moved.messages;

@@ -518,6 +518,26 @@ TEST_F(PagedQueue, WithoutRoomCopiesOnlyWhatAnOpeningAwaits) {
   EXPECT_TRUE(start().at(0).waiting.empty());
 }
 
+TEST_F(PagedQueue, ALatePageOfOldMessagesThatWereSetAsideMovesNoOtherPage) {
+  fill(0, 1);
+  request r;
+  for (int i = 0; i < 3; ++i) {
+    messages_.push_back(mqtt::message::make({.topic = "t", .payload = "x", .qos = 1}));
+    r.add.push_back({queue_, {.msg = messages_.back(), .qos = 1, .stored = true}});
+  }
+  ledger_->take(std::move(r));
+  write();
+  const uint64_t own = ledger_->new_queue(), aside = ledger_->new_queue() | core::aside_page_bit;
+  const auto entry = [this](size_t i) {
+    return core::long_queue::stored{.number = messages_[i]->number(), .bytes = 100, .qos = 1};
+  };
+  send({.appends = {{own, 0, {entry(2)}}, {aside, 0, {entry(0)}}}});
+  while (ledger_->has_work()) write();
+  std::vector<uint64_t> order;
+  for (const auto all = start(); const auto& s : all.at(0).waiting) order.push_back(s.number);
+  EXPECT_EQ(order, (std::vector{core::page_name(aside, 1), messages_[1]->number(), core::page_name(own, 1)}));
+}
+
 TEST_F(PagedQueue, FinishedPagesDoNotReturnIfTheNodeEndsBeforeTheirDeletion) {
   fill(2000, 1);
   write();
