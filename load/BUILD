@@ -8,9 +8,11 @@ dunlin_library(
     visibility = ["//visibility:public"],
     deps = [
         "//base",
+        "//broker/access",
         "//broker/api",
         "//broker/api/http",
         "//broker/cli:csv",
+        "//broker/cli:user_file",
         "//broker/config",
         "//broker/mqtt",
         "//broker/operate/metrics",

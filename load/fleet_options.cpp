@@ -87,6 +87,9 @@ void add_fleet_options(CLI::App& app, fleet_options& f) {
       ->capture_default_str();
   option("--credentials", f.credentials,
          "CSV file with a header and a line for each device: name, password, client_id, cert, key");
+  option("--instance", f.instance,
+         "sign logins as Alibaba Cloud's devices do, for this instance ID: --credentials is a file "
+         "of `dunlin devices import`, or --user and --password are a key and its secret");
   option("--client-id", f.client_id, "pattern (default: the device's own user name, if any)");
   option("--report-topic", f.report_topic, "pattern")->capture_default_str();
   option("--command-topic", f.command_topic, "pattern")->capture_default_str();

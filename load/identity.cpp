@@ -10,7 +10,9 @@
 #include <sstream>
 #include <unordered_set>
 
+#include "broker/access/product_keys.hpp"
 #include "broker/cli/csv.hpp"
+#include "broker/cli/user_file.hpp"
 #include "broker/mqtt/topic.hpp"
 
 namespace dunlin::load {
@@ -65,30 +67,59 @@ uint64_t first_device_of(const options& o, uint32_t worker) {
   return o.fleet.first_device + uint64_t(worker) * o.fleet.devices;
 }
 
+bool is_of_this_worker(const options& o, uint64_t number) {
+  return number >= first_device_of(o, o.worker) && number < first_device_of(o, o.worker + 1);
+}
+
+// These two count all devices of the file in `found`, and return "LINE: WHAT" or nothing.
+std::string read_device_credentials(const options& o, std::string bytes, std::vector<csv_row>& rows,
+                                    uint64_t& found) {
+  const commands::user_file file = commands::read_user_file(
+      std::move(bytes),
+      {.ignored_columns = {"role"}, .of_devices = true, .ignores_unknown_columns = true});
+  if (!file.errors.empty()) return file.errors.front();
+  for (found = 0; found < file.users.size(); ++found) {
+    catalog::Devices one;
+    if (!is_of_this_worker(o, found) || !one.ParseFromString(file.users[found])) continue;
+    const catalog::Device& d = one.devices(0);
+    if (d.key().empty() || d.secret().empty())
+      return std::to_string(file.lines.at(d.client_id())) + ": the key or the secret is missing";
+    rows.push_back({{"clientid", d.client_id()}, {"name", d.key()}, {"password", d.secret()}});
+  }
+  return {};
+}
+
+std::string read_user_rows(const options& o, std::string bytes, std::vector<csv_row>& rows,
+                           uint64_t& found) {
+  const std::string text = commands::to_utf8(std::move(bytes));
+  const auto header = commands::find_csv_header(text, names_device);
+  if (!header) return "1: the header needs the column name or client_id";
+  commands::csv_reader reader(text, header->delimiter);
+  while (const auto r = reader.next()) {
+    if (r->line <= header->record.line) continue;
+    const auto at_line = [&](const std::string& what) {
+      return std::to_string(r->line).append(": ").append(what);
+    };
+    if (!r->error.empty()) return at_line(r->error);
+    if (!is_device(*header, *r)) continue;
+    if (r->has_text_from(header->record.cells.size()))
+      return at_line("the number of cells exceeds the header's");
+    if (is_of_this_worker(o, found)) rows.push_back(to_row(header->record, *r));
+    ++found;
+  }
+  return {};
+}
+
 std::string read_rows(const options& o, std::vector<csv_row>& rows) {
   const std::string where = "--credentials " + o.fleet.credentials + ":";
   std::ifstream file(o.fleet.credentials);
   if (!file) return where + " " + strerror(errno);
   std::ostringstream bytes;
   bytes << file.rdbuf();
-  const std::string text = commands::to_utf8(std::move(bytes).str());
-  const auto header = commands::find_csv_header(text, names_device);
-  if (!header) return where + "1: the header needs the column name or client_id";
-
   uint64_t found = 0;
-  commands::csv_reader reader(text, header->delimiter);
-  while (const auto r = reader.next()) {
-    if (r->line <= header->record.line) continue;
-    const auto at_line = [&](const std::string& what) {
-      return (where + std::to_string(r->line)).append(": ").append(what);
-    };
-    if (!r->error.empty()) return at_line(r->error);
-    if (!is_device(*header, *r)) continue;
-    if (r->has_text_from(header->record.cells.size()))
-      return at_line("the number of cells exceeds the header's");
-    if (found++ >= first_device_of(o, o.worker) && rows.size() < o.fleet.devices)
-      rows.push_back(to_row(header->record, *r));
-  }
+  const auto read_all = o.fleet.instance.empty() ? read_user_rows : read_device_credentials;
+  if (const std::string wrong = read_all(o, std::move(bytes).str(), rows, found); !wrong.empty())
+    return where + wrong;
   const uint64_t needed = first_device_of(o, o.workers);
   if (found >= needed) return {};
   return where + " it has " + std::to_string(found) + " devices, but the run needs " +
@@ -117,6 +148,16 @@ std::string make_device(const options& o, const std::string& prefix, uint64_t nu
   d.will_topic = value(o.fleet.will_topic);
   if (!o.fleet.will_topic.empty() && !mqtt::valid_topic_name(d.will_topic))
     return "--will-topic: \"" + d.will_topic + "\" is not a valid topic name";
+  if (o.fleet.instance.empty()) {
+    if (d.login.user.empty() && row.contains("password") && row.contains("key") &&
+        !row.contains("cert") && o.fleet.cert.empty())
+      return "it has a device credential, which needs --instance";
+  } else if (d.login.user.empty() || d.login.password.empty()) {
+    return "--instance needs --credentials, or a key and a secret in --user and --password";
+  } else if (!access::parse_product_login(d.login.user)) {
+    d.login.user = "DeviceCredential|" + d.login.user + '|' + o.fleet.instance;
+  }
+  d.login.is_signed = signs_login(o, d.login.user);
   std::string wrong;
   if (const std::string cert = value(o.fleet.cert, "cert"); !cert.empty()) {
     if (!o.tls) return "a certificate needs a tls:// or wss:// target";
@@ -141,6 +182,11 @@ std::string find_repeated(const std::vector<device>& devices) {
 }
 
 }  // namespace
+
+bool signs_login(const options& o, std::string_view user) {
+  const auto form = access::parse_product_login(user);
+  return !o.fleet.instance.empty() && form && form->mode != "Token";
+}
 
 std::optional<std::string> expand(std::string_view pattern, const placeholders& with) {
   std::string out;

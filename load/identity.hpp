@@ -18,7 +18,11 @@ namespace dunlin::load {
 struct credentials {
   std::string user, password;                          // empty: none
   std::shared_ptr<const tls_certificate> certificate;  // null: that of the TLS context
+  bool is_signed = false;  // `password` is the secret with which the client signs its ID
 };
+
+// Whether --instance has this user name sign its client ID.
+bool signs_login(const options& o, std::string_view user);
 
 struct device {
   std::string client_id, report_topic, command_topic;

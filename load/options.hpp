@@ -35,6 +35,7 @@ struct fleet_options {
   uint32_t devices = 1000;
   uint32_t first_device = 0;
   std::string credentials;           // a CSV file; empty: none
+  std::string instance;              // of Alibaba Cloud; empty: logins are not signed
   std::string client_id, cert, key;  // patterns
   std::string report_topic = "reports/%c", command_topic = "commands/%c";
   std::string broadcast_topic;                  // driven; empty: none

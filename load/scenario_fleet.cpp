@@ -26,7 +26,8 @@ struct fleet_plan {
 std::string read_identities(const std::string& prefix, fleet_plan& plan) {
   const fleet_options& f = plan.o.fleet;
   std::string wrong = make_devices(plan.o, prefix, plan.devices);
-  plan.backend_login = {f.backend_user, f.backend_password, nullptr};
+  plan.backend_login = {f.backend_user, f.backend_password, nullptr,
+                        signs_login(plan.o, f.backend_user)};
   if (wrong.empty() && !f.backend_cert.empty())
     plan.backend_login.certificate = tls_certificate::read(f.backend_cert, f.backend_key, wrong);
   return wrong;

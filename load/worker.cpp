@@ -13,6 +13,7 @@
 
 #include <algorithm>
 
+#include "broker/access/product_keys.hpp"
 #include "broker/mqtt/encode.hpp"
 #include "load/clock.hpp"
 
@@ -178,7 +179,8 @@ void worker::say_connect(client& c) {
   p.keep_alive_s = options_.keep_alive_s;
   p.client_id = c.id;
   const std::string& user = c.login ? c.login->user : options_.user;
-  const std::string& password = c.login ? c.login->password : options_.password;
+  std::string password = c.login ? c.login->password : options_.password;
+  if (c.login && c.login->is_signed) password = access::sign(password, c.id);
   if (!user.empty()) p.user_name = user;
   if (p.user_name && !password.empty()) p.password = password;
   if (options_.persistent) p.props.session_expiry_interval = session_expiry_s(options_, c);

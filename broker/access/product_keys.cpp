@@ -44,6 +44,16 @@ role_ptr product_keys::confine(const access::role& r) const {
   return std::make_shared<const access::role>(r.confined_to(scope_));
 }
 
+void product_keys::add_device_role(const access::role& r) {
+  device_roles_[r.name()] = std::make_shared<const access::role>(r.for_devices(scope_));
+}
+
+role_ptr product_keys::device_role(const std::string& name) const {
+  if (name.empty() && default_device_role_.empty()) return role_;
+  const auto it = device_roles_.find(name.empty() ? default_device_role_ : name);
+  return it == device_roles_.end() ? nullptr : it->second;
+}
+
 uint64_t product_keys::fingerprint_of(std::string_view id) const {
   if (!has(id)) return 0;
   return stable_hash(crypto::hmac_sha256(secret_of(id), "fingerprint")) | 1;

@@ -34,6 +34,9 @@ class product_keys {
   // Clients may use these topics and all below them.
   explicit product_keys(const std::vector<std::string>& topics, std::string instance = {});
   void add(std::string id, std::string secret) { secrets_[std::move(id)] = std::move(secret); }
+  // Makes a role of access.roles available to device credentials.
+  void add_device_role(const access::role& r);
+  void set_default_device_role(std::string name) { default_device_role_ = std::move(name); }
 
   bool has(std::string_view id) const { return !secret_of(id).empty(); }
   std::string_view secret_of(std::string_view id) const;  // empty: there is no such key
@@ -49,12 +52,16 @@ class product_keys {
   role_ptr confine(const access::role& r) const;
   // The role of a custom identity where roles are not enforced: all the topics, and nothing else.
   const role_ptr& role_of_unchecked_identity() const { return identity_role_; }
+  // The role of a device credential that names this one, or none. Null: there is no such role.
+  role_ptr device_role(const std::string& name) const;
 
  private:
   absl::flat_hash_map<std::string, std::string> secrets_;  // by the key's ID
   std::vector<std::string> scope_;
   std::string instance_;  // empty: any
   role_ptr role_, identity_role_;
+  absl::flat_hash_map<std::string, role_ptr> device_roles_;  // by name
+  std::string default_device_role_;                          // empty: role_
 };
 
 }  // namespace dunlin::access

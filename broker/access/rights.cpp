@@ -43,11 +43,11 @@ std::string explain(const decision& d) {
   if (d.lacks_p2p_rule)
     return "the ACL rule \"" + d.by->filter + "\" allows no point-to-point messages. Hint: add " +
            missing_p2p_rule(d);
-  return "the ACL rule \"" + d.by->filter + (d.allowed ? "\" allows it" : "\" denies it");
+  return "the ACL rule \"" + d.by->filter + (d.is_permitted() ? "\" allows it" : "\" denies it");
 }
 
 void note_p2p_denial(const role& r, const decision& d) {
-  if (!d.lacks_p2p_rule || !r.enforced()) return;
+  if (!d.lacks_p2p_rule || d.is_tolerated || !r.enforced()) return;
   note_trouble(
       {"access", "point-to-point messages of role " + r.name() + " were denied",
        "a wildcard does not allow them; if they are intended, add " + missing_p2p_rule(d)});
@@ -111,6 +111,19 @@ role role::confined_to(std::vector<std::string> scope) const {
   return copy;
 }
 
+role role::for_devices(std::vector<std::string> scope) const {
+  role copy = *this;
+  copy.scope_ = std::move(scope);
+  copy.tolerates_ = !enforced_;
+  copy.is_for_devices_ = copy.enforced_ = copy.any_client_id_ = copy.ends_connection_ = true;
+  return copy;
+}
+
+decision role::refusal(decision d) const {
+  d.allowed = d.is_tolerated = tolerates_;
+  return d;
+}
+
 bool role::scope_has_topic(std::string_view topic) const {
   return !scope_ || std::ranges::any_of(
                         *scope_, [&](const std::string& s) { return mqtt::matches(s, topic); });
@@ -158,7 +171,8 @@ std::string_view rights::filter_of(const role::line& l) const {
 decision rights::may_publish(std::string_view topic, uint8_t qos, bool retain) const {
   if (!role_->scope_has_topic(topic)) return {.out_of_scope = true};
   for (const role::line& d : role_->denials_)
-    if (d.written.publish && mqtt::matches(d.filter, topic)) return {false, &d.written};
+    if (d.written.publish && mqtt::matches(d.filter, topic))
+      return role_->refusal({.by = &d.written});
   const right* wildcard = nullptr;
   for (const role::line& p : role_->permissions_) {
     if (!p.written.publish || !p.group.empty() || qos > p.written.qos_max ||
@@ -169,7 +183,7 @@ decision rights::may_publish(std::string_view topic, uint8_t qos, bool retain) c
     wildcard = &p.written;
   }
   if (role_->publishes_anywhere_) return {.allowed = true};
-  return {.by = wildcard, .lacks_p2p_rule = wildcard != nullptr};
+  return role_->refusal({.by = wildcard, .lacks_p2p_rule = wildcard != nullptr});
 }
 
 decision rights::may_subscribe(std::string_view filter) const {
@@ -177,14 +191,16 @@ decision rights::may_subscribe(std::string_view filter) const {
   if (shared) filter = shared->filter;
   if (!role_->scope_covers(filter)) return {.out_of_scope = true};
   for (const role::line& d : role_->denials_)
-    if (d.written.subscribe && mqtt::overlaps(d.filter, filter)) return {false, &d.written};
+    if (d.written.subscribe && mqtt::overlaps(d.filter, filter))
+      return role_->refusal({.by = &d.written});
   const auto& closed = role_->closed_groups_;
-  if (shared && std::find(closed.begin(), closed.end(), shared->group) != closed.end()) return {};
+  if (shared && std::find(closed.begin(), closed.end(), shared->group) != closed.end())
+    return role_->refusal({});
   for (const role::line& p : role_->permissions_)
     if (p.written.subscribe && (p.group.empty() || (shared && p.group == shared->group)) &&
         mqtt::covers(filter_of(p), filter))
       return {true, &p.written};
-  return {};
+  return role_->refusal({});
 }
 
 bool rights::may_receive(std::string_view topic, bool is_p2p) const {
@@ -192,8 +208,9 @@ bool rights::may_receive(std::string_view topic, bool is_p2p) const {
   const auto applies = [&](const role::line& l) {
     return l.written.subscribe && mqtt::matches(filter_of(l), topic);
   };
-  return is_p2p || (std::ranges::none_of(role_->denials_, applies) &&
-                    std::ranges::any_of(role_->permissions_, applies));
+  return is_p2p || role_->tolerates_ ||
+         (std::ranges::none_of(role_->denials_, applies) &&
+          std::ranges::any_of(role_->permissions_, applies));
 }
 
 }  // namespace dunlin::access

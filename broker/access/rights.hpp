@@ -53,6 +53,9 @@ struct decision {
   const right* by = nullptr;  // null: no right allows it
   bool out_of_scope = false;
   bool lacks_p2p_rule = false;  // `by` matches a point-to-point topic, but only with a wildcard
+  bool is_tolerated = false;    // `allowed` only because a device's role is not enforced yet
+
+  bool is_permitted() const { return allowed && !is_tolerated; }
 };
 std::string explain(const decision& d);
 
@@ -71,6 +74,10 @@ class role {
   // clients of the product to product.topics.
   role confined_to(std::vector<std::string> scope) const;
   bool is_confined() const { return scope_.has_value(); }
+  // A confined copy for device credentials, which are bound to their client IDs. The scope is
+  // always enforced. Within it, a role that is not enforced tolerates what it would refuse.
+  role for_devices(std::vector<std::string> scope) const;
+  bool is_for_devices() const { return is_for_devices_; }
   // A copy with further rights: the grants of one user.
   role extended_by(std::vector<right> more) const;
   bool is_extended() const;
@@ -95,13 +102,14 @@ class role {
   };
 
   void add(std::vector<right> more);
+  decision refusal(decision d) const;
   bool scope_has_topic(std::string_view topic) const;
   bool scope_covers(std::string_view filter) const;
 
   std::string name_;
   bool any_client_id_, enforced_, ends_connection_;
   bool publishes_anywhere_, p2p_by_wildcard_;
-  bool looks_at_packets_ = false;
+  bool looks_at_packets_ = false, is_for_devices_ = false, tolerates_ = false;
   uint32_t own_denials_ = 0, own_permissions_ = 0;  // the rest came with extended_by()
   std::vector<line> denials_, permissions_;
   std::vector<std::string> closed_groups_;

@@ -37,7 +37,7 @@ std::string cut(const std::string& text) {
 
 std::string subject_of(const request& r) {
   if (r.method == "DELETE") return r.query.contains("filter") ? r.query.at("filter") : "";
-  if (r.path == "/api/v1/import/users") return {};  // too large to parse again
+  if (r.path.starts_with("/api/v1/import/")) return {};  // too large to parse again
   // Refused requests are recorded too, so this body may come from anybody.
   constexpr json_limits limits{.bytes_max = json_document_limits.bytes_max,
                                .values_max = json_token_limits.values_max};
@@ -92,7 +92,7 @@ void audit_log::copy_to(std::function<void(const AuditEntry&)> f) {
 }
 
 void audit_log::add(const request& r, int status, int64_t now_ms) {
-  if (r.path == "/api/v1/import/users" && status == 200) return;  // its handler records it
+  if (r.path.starts_with("/api/v1/import/") && status == 200) return;  // its handler records it
   if (audit_kind_of(r)) add(r, status, now_ms, subject_of(r));
 }
 

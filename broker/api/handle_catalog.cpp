@@ -16,6 +16,7 @@
 #include "broker/access/catalog/sharing.hpp"
 #include "broker/access/password_hash.hpp"
 #include "broker/api/catalog_search.hpp"
+#include "broker/api/handle_devices.hpp"
 #include "broker/api/handle_grants.hpp"
 #include "broker/api/http/proto_json.hpp"
 #include "broker/api/later_users.hpp"
@@ -33,11 +34,6 @@ using catalog::User;
 using catalog::Users;
 
 constexpr size_t page_bytes = 64 << 10;
-
-std::string make_secret() {
-  constexpr size_t secret_bytes = 24;
-  return crypto::to_base64(crypto::random_bytes(secret_bytes));
-}
 
 // What differs between the kinds of items.
 template <class T>
@@ -103,24 +99,12 @@ struct kind<Device> {
   static bool is_usable(const catalog_calls& c) { return c.product() != nullptr; }
   static std::string fault(const Device& d) { return fault_of(d); }
   static constexpr const char *prefix = "device/", *parameter = "id";
-  static constexpr const char* form = R"(send {"clientId": "GID_lamps@@@lamp1"})";
   static std::string id(const Device& d) { return d.client_id(); }
   static const Device& of(const Item& i) { return i.device(); }
   static Device* add(Devices& to) { return to.add_devices(); }
-  // The key stays when the secret changes: the device's session belongs to it.
-  static void complete(Device& d, const Device& before) {
-    if (d.key().empty()) d.set_key(before.key().empty() ? "DC." + make_secret() : before.key());
-    if (d.secret().empty()) d.set_secret("DC." + make_secret());
-  }
-  static void put(const Device& d, Item& to) { *to.mutable_device() = d; }
   static void hide(Device& d) { d.clear_secret(); }
 };
 
-response no_catalog() {
-  return error_response(409, "this feature is not enabled in the configuration",
-                        "users need access.roles, and devices need product.topics "
-                        "(docs/security/access-control.md): add them, and reload");
-}
 response not_found(const std::string& id) {
   return error_response(404, "there is no \"" + clean(id) + "\" in the catalog");
 }
@@ -182,8 +166,7 @@ bool is_configured(const catalog_calls& c, const std::string& name) {
 std::optional<response> check_role_exists(const catalog_calls& c, const User& u) {
   const auto roles = c.roles();
   if (!roles || u.role().empty() || roles->find(u.role())) return {};
-  return error_response(400, "there is no role \"" + clean(u.role()) + '"',
-                        "add it to access.roles first, and reload");
+  return unknown_role(u.role());
 }
 
 template <class T, class Message>
@@ -361,6 +344,9 @@ std::optional<response> check_item(const catalog_calls& c, const Item& item) {
     fault = "the key does not match the item";
   if (!fault.empty()) return error_response(400, clean(item.key()) + ": " + fault);
   if constexpr (std::is_same_v<T, User>) return check_role_exists(c, what);
+  if constexpr (std::is_same_v<T, Device>)
+    if (const auto product = c.product(); product && !product->device_role(what.role()))
+      return unknown_role(what.role());
   return {};
 }
 
@@ -415,10 +401,46 @@ void import_page(const std::shared_ptr<const cluster_provider>& p, const catalog
   feature_list needed;
   if (c->has_external_grants() && std::ranges::any_of(restore.items, &Item::has_external_grants))
     needed.push_back(external_grants_feature);
+  if (std::ranges::any_of(restore.items, [](const Item& i) { return i.device().has_role(); }))
+    needed.push_back(device_roles_feature);
   when_all_nodes_have(std::move(needed), p, done, change);
 }
 
+void add_device_routes(router& r, const std::shared_ptr<const provider>& p, const catalog_ptr& c,
+                       const std::vector<query_parameter>& search) {
+  r.add("GET", "/api/v1/devices", right::administer, with(c, list_items<Device, Devices>))
+      .describe<Devices>("Devices that have a credential.")
+      .query(search);
+  r.add("POST", "/api/v1/devices", right::administer, std::bind_front(put_device, p, c))
+      .describe<Device>("Creates a device credential, or rotates its secret.", {201})
+      .body<Device>("clientId");
+  r.add("POST", "/api/v1/import/devices", right::administer, std::bind_front(import_devices, p, c))
+      .describe<catalog::ImportResult>("Adds or updates many credentials atomically.")
+      .body<Devices>()
+      .query({param::boolean("dryRun").about("Changes nothing.")});
+  r.add("GET", "/api/v1/devices/{id}", right::administer, with(c, show_item<Device>))
+      .describe<Device>("One device, with its secret.");
+  r.add("DELETE", "/api/v1/devices/{id}", right::administer, with(c, remove_item<Device>))
+      .describe<Done>("Removes a credential.");
+}
+
 }  // namespace
+
+std::string make_secret() {
+  constexpr size_t secret_bytes = 24;
+  return crypto::to_base64(crypto::random_bytes(secret_bytes));
+}
+
+response no_catalog() {
+  return error_response(409, "this feature is not enabled in the configuration",
+                        "users need access.roles, and devices need product.topics "
+                        "(docs/security/access-control.md): add them, and reload");
+}
+
+response unknown_role(const std::string& name) {
+  return error_response(400, "there is no role \"" + clean(name) + '"',
+                        "add it to access.roles first, and reload");
+}
 
 response disk_fault(const absl::Status& s) {
   return error_response(503, std::string(s.message()), "see the node's log for details");
@@ -479,16 +501,7 @@ void add_catalog(router& r, const std::shared_ptr<const provider>& p, const cata
           "Replaces a user's role or own topics with a role, and disconnects its clients.")
       .body<NewRole>();
 
-  r.add("GET", "/api/v1/devices", right::administer, with(c, list_items<Device, Devices>))
-      .describe<Devices>("Devices that have a credential.")
-      .query(search);
-  r.add("POST", "/api/v1/devices", right::administer, with(c, add_item<Device>))
-      .describe<Device>("Creates a device credential, or rotates its secret.", {201})
-      .body<Device>("clientId");
-  r.add("GET", "/api/v1/devices/{id}", right::administer, with(c, show_item<Device>))
-      .describe<Device>("One device, with its secret.");
-  r.add("DELETE", "/api/v1/devices/{id}", right::administer, with(c, remove_item<Device>))
-      .describe<Done>("Removes a credential.");
+  add_device_routes(r, p, c, search);
 
   r.add("GET", "/api/v1/identities", right::administer, with(c, list_items<of_client_id, Users>))
       .describe<Users>("Custom identities: credentials and permissions of individual client IDs.")

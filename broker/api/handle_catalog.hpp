@@ -83,6 +83,13 @@ absl::Status add_removal(const catalog::store& items, const catalog::Item& user,
 // has.
 void purge_sessions_and_commands(const std::shared_ptr<const provider>& p, const std::string& user,
                                  const respond& done);
+// For an import, whose body is too large for the audit log to parse: records its success.
+respond with_audit_of_batch(const std::shared_ptr<const provider>& p, const request& r,
+                            bool dry_run, const std::string& noun,
+                            const std::vector<std::string_view>& names, const respond& done);
+std::string make_secret();
+response no_catalog();
+response unknown_role(const std::string& name);
 // 503 with Retry-After.
 response try_again(std::string_view why);
 response catalog_is_loading();

@@ -164,6 +164,8 @@ void list_roles(const node_provider& p, const request&, const respond& done) {
   const auto lower = [](const std::string& name) { return absl::AsciiStrToLower(name); };
   AccessRoles out;
   out.set_state(std::string(p.node().roles));
+  if (const std::string& name = in_force->values.product().device_role(); !name.empty())
+    out.set_device_role(clean(name));
   for (const auto& r : in_force->values.access().roles()) {
     AccessRole& to = *out.add_roles();
     to.set_name(clean(r.name()));

@@ -90,20 +90,6 @@ catalog_change import_batch(const catalog_calls& c, const catalog::UserBatch& ba
   return {json_response(result), std::move(changed)};
 }
 
-// For the audit log: "dry run: 4000 users: ann, bob, ..., zoe".
-std::string subject_of_batch(const catalog::UserBatch& batch) {
-  constexpr int names_max = 10;
-  const int count = batch.users_size();
-  std::string text = (batch.dry_run() ? "dry run: " : "") + std::to_string(count) +
-                     (count == 1 ? " user" : " users");
-  for (int i = 0; i < std::min(count, names_max); ++i) {
-    const bool skips = count > names_max && i == names_max - 1;
-    text.append(i == 0 ? ": " : ", ").append(skips ? "..., " : "");
-    text.append(batch.users(skips ? count - 1 : i).name());
-  }
-  return text;
-}
-
 void import_users(const std::shared_ptr<const provider>& p, const catalog_ptr& c, const request& r,
                   const respond& done) {
   const auto roles = c->roles();
@@ -121,11 +107,9 @@ void import_users(const std::shared_ptr<const provider>& p, const catalog_ptr& c
     batch.mutable_users()->MergeFrom(packed.users());
     if (const auto fault = fault_of_batch(batch, *roles); !fault.empty())
       return done(error_response(400, fault));
-    const request without_body{.method = r.method, .path = r.path, .by = r.by};
-    const auto audit = [p, without_body, subject = subject_of_batch(batch), done](response a) {
-      if (a.status == 200) p->changes->add(without_body, a.status, p->now_ms(), subject);
-      done(std::move(a));
-    };
+    std::vector<std::string_view> names;
+    for (const catalog::User& u : batch.users()) names.emplace_back(u.name());
+    const respond audit = with_audit_of_batch(p, r, batch.dry_run(), "user", names, done);
     const bool has_default = roles->find(access::default_role) != nullptr;
     if (batch.dry_run()) return audit(import_batch(*c, batch, items, has_default).answer);
     const auto all = std::make_shared<const catalog::UserBatch>(std::move(batch));
@@ -154,6 +138,26 @@ void export_users(const catalog_ptr& c, const request& r, const respond& done) {
 }
 
 }  // namespace
+
+// The subject is such as "dry run: 4000 users: ann, bob, ..., zoe".
+respond with_audit_of_batch(const std::shared_ptr<const provider>& p, const request& r,
+                            bool dry_run, const std::string& noun,
+                            const std::vector<std::string_view>& names, const respond& done) {
+  constexpr size_t names_max = 10;
+  const size_t count = names.size();
+  std::string subject =
+      (dry_run ? "dry run: " : "") + std::to_string(count) + ' ' + noun + (count == 1 ? "" : "s");
+  for (size_t i = 0; i < std::min(count, names_max); ++i) {
+    const bool skips = count > names_max && i == names_max - 1;
+    subject.append(i == 0 ? ": " : ", ").append(skips ? "..., " : "");
+    subject.append(names[skips ? count - 1 : i]);
+  }
+  const request without_body{.method = r.method, .path = r.path, .by = r.by};
+  return [p, without_body, subject, done](response a) {
+    if (a.status == 200) p->changes->add(without_body, a.status, p->now_ms(), subject);
+    done(std::move(a));
+  };
+}
 
 void add_user_batches(router& r, const std::shared_ptr<const provider>& p, const catalog_ptr& c) {
   r.add("POST", "/api/v1/import/users", right::administer, std::bind_front(import_users, p, c))

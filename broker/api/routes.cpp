@@ -6,6 +6,7 @@
 
 #include "broker/api/document.hpp"
 #include "broker/api/handle_catalog.hpp"
+#include "broker/api/handle_devices.hpp"
 #include "broker/api/handle_grants.hpp"
 #include "proto/api.pb.h"
 
@@ -40,6 +41,7 @@ Index make_index(const std::vector<route>& all, const provider& p, const catalog
   // Without these, a node of 0.8 refuses to store rules with such keys.
   index.add_features("rule_when_blocked");
   index.add_features("rule_conditions");
+  index.add_features(device_roles_feature.name);
   if (calls.has_external_grants()) index.add_features(external_grants_feature.name);
 
   index.mutable_caller()->set_key(caller.key);

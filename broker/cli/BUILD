@@ -10,12 +10,29 @@ dunlin_library(
 )
 
 dunlin_library(
-    name = "cli",
-    srcs = glob(["*.cpp"], exclude = ["csv.cpp"]),
-    hdrs = glob(["*.hpp"], exclude = ["csv.hpp"]),
+    name = "user_file",
+    srcs = ["text.cpp", "user_file.cpp"],
+    hdrs = ["text.hpp", "user_file.hpp"],
+    copts = COLD,
     visibility = ["//visibility:public"],
     deps = [
         ":csv",
+        "//base",
+        "//broker/access",
+        "//broker/access/catalog",
+        "//broker/api/http",
+        "//third_party:absl_time",
+    ],
+)
+
+dunlin_library(
+    name = "cli",
+    srcs = glob(["*.cpp"], exclude = ["csv.cpp", "text.cpp", "user_file.cpp"]),
+    hdrs = glob(["*.hpp"], exclude = ["csv.hpp", "text.hpp", "user_file.hpp"]),
+    visibility = ["//visibility:public"],
+    deps = [
+        ":csv",
+        ":user_file",
         "//base",
         "//broker/commands",
         "//broker/access",

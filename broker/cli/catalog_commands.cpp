@@ -29,6 +29,9 @@ void print(const catalog::User& u) {
 void print(const catalog::Device& d) {
   std::cout << printable(d.client_id()) << "  key " << printable(d.key());
   if (!d.secret().empty()) std::cout << "  secret " << printable(d.secret());
+  if (!d.role().empty()) std::cout << "  role " << printable(d.role());
+  if (d.has_previous_until_ms())
+    std::cout << "  previous secret until " << utc(d.previous_until_ms());
   std::cout << '\n';
 }
 
@@ -125,7 +128,7 @@ int import_file(const node_command& c, const std::string& file, const std::strin
   for (const size_t line : read.skipped_lines)
     std::cerr << "warning: " << printable(file) << ':' << line << ": skipped: it has no colon\n";
   user_file users;
-  users.needs_default_role = role.empty();
+  users.needs_dry_run = role.empty();
   for (const auto& entry : read.entries) users.lines[entry.name] = entry.line;
   for (const auto& entry : read.entries) {
     catalog::Users one;
@@ -264,27 +267,55 @@ void add_user_commands(command_line& c) {
   add_grant_commands(c, users);
 }
 
+struct credential_arguments {
+  std::string id;
+  std::optional<std::string> role;
+  uint32_t grace_s = 0;
+
+  catalog::Device to_device() const {
+    catalog::Device d;
+    d.set_client_id(id);
+    if (role) d.set_role(*role);
+    if (grace_s > 0) d.set_grace_s(grace_s);
+    return d;
+  }
+};
+
+int set_device_role(const node_command& c, const credential_arguments& a) {
+  catalog::Devices one;
+  *one.add_devices() = a.to_device();
+  catalog::ImportResult result;
+  if (!understood(ask(c, "POST", "/api/v1/import/devices", api::to_request_json(one)), result))
+    return failed;
+  return report_done(c, "role set");
+}
+
 void add_device_commands(command_line& c) {
   constexpr const char* path = "/api/v1/devices";
-  const auto id = std::make_shared<std::string>();
+  const auto a = std::make_shared<credential_arguments>();
+  const auto set_role = [a](const std::string& role) { a->role = role; };
   CLI::App& devices =
       c.group("devices", "list, add or remove device credentials while the node runs");
   c.ask(devices, "list", "list the client IDs that have a credential, with their keys",
         [](const node_command& n) {
           return list<catalog::Devices>(n, path, "there are no device credentials");
         });
-  c.ask(devices, "add",
-        "create a device credential, or rotate its secret; prints the key and the secret",
-        [id](const node_command& n) {
-          catalog::Device d;
-          d.set_client_id(*id);
-          return add(n, path, d);
-        })
-      .add_option("client", *id, "the client ID")
+  add_device_import(c, devices);
+  CLI::App& add_one =
+      c.ask(devices, "add",
+            "create a device credential, or rotate its secret; prints the key and the secret",
+            [a](const node_command& n) { return add(n, path, a->to_device()); });
+  add_one.add_option("client", a->id, "the client ID")->required();
+  add_one.add_option_function<std::string>("--role", set_role, "its role (default: unchanged)");
+  add_seconds(add_one, "--grace", a->grace_s, "how long the replaced secret may stay valid");
+  CLI::App& role = c.ask(devices, "role", "change only a credential's role",
+                         [a](const node_command& n) { return set_device_role(n, *a); });
+  role.add_option("client", a->id, "the client ID")->required();
+  role.add_option_function<std::string>("role", set_role, "\"\" for product.device_role")
       ->required();
   c.ask(devices, "remove", "remove a credential, and disconnect the device",
-        [id](const node_command& n) { return remove(n, path, *id); })
-      .add_option("client", *id, "the client ID")
+        [a](const node_command& n) { return remove(n, path, a->id); })
+      .add_option("client", a->id, "the client ID")
       ->required();
 }
 

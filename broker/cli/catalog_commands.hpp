@@ -15,6 +15,7 @@ inline constexpr const char* tokens_unaffected_note =
 void add_catalog_commands(command_line& c);
 void add_certificate_commands(command_line& c);
 void add_user_file_commands(command_line& c, CLI::App& users);
+void add_device_import(command_line& c, CLI::App& devices);
 void add_grant_commands(command_line& c, CLI::App& users);
 
 // Sends the users of the file at `path` to the node. Nothing: it has printed an error.

@@ -73,7 +73,7 @@ std::string hint(const api::ClusterNode& n, const api::ClusterNode& self) {
   if (n.other_roles())
     return name +
            " has different roles, so a client's permissions depend on where it connects: give all "
-           "nodes the same access.roles, and reload them";
+           "nodes the same access.roles and product.device_role, and reload them";
   if (n.other_rules())
     return name +
            " has different rules, so what a backend gets depends on where a client connects: give "

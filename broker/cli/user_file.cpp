@@ -25,6 +25,7 @@ struct user_column {
     password,
     hash,
     salt,
+    key,
     role,
     topics,
     grants,
@@ -68,6 +69,10 @@ class user_file_reader {
         text, [this](const std::string& h) { return column_of(h) == user_column::name; });
     if (!header && text.find("\n{\"") != text.npos)
       return report(1, "not a JSON object. Hint: remove the lines before the first user");
+    if (!header && o_.of_devices)
+      return report(1,
+                    "no header with a column \"client_id\". Hint: begin with the line "
+                    "client_id,key,secret");
     if (!header)
       return report(
           1, "no header with a column \"name\". Hint: begin with the line name,password,role");
@@ -124,18 +129,29 @@ class user_file_reader {
         {"topics", c::topics},      {"grants", c::grants},
         {"anyclientid", c::any_id}, {"issuperuser", c::superuser},
         {"escaped", c::escaped},    {"", c::unnamed}};
+    // Also the names of Alibaba Cloud's GetDeviceCredential.
+    static const std::unordered_map<std::string, c::id> of_devices = {
+        {"clientid", c::name},
+        {"key", c::key},
+        {"deviceaccesskeyid", c::key},
+        {"secret", c::password},
+        {"deviceaccesskeysecret", c::password},
+        {"role", c::role},
+        {"escaped", c::escaped},
+        {"", c::unnamed}};
     const std::string key = folded_heading(title);
     for (const std::string& skipped : o_.ignored_columns)
       if (folded_heading(skipped) == key) return c::ignored;
-    const auto it = known.find(key);
-    return it == known.end() ? c::unknown : it->second;
+    const auto& columns = o_.of_devices ? of_devices : known;
+    if (const auto it = columns.find(key); it != columns.end()) return it->second;
+    return o_.ignores_unknown_columns ? c::ignored : c::unknown;
   }
 
-  static std::string unknown_column(const std::string& title) {
-    return "unknown column \"" + printable(title) +
-           "\". Hint: the columns are name, password, hash, role, topics, grants and "
-           "any_client_id; "
-           "--ignore-column skips another one";
+  std::string unknown_column(const std::string& title) const {
+    return "unknown column \"" + printable(title) + "\". Hint: the columns are " +
+           (o_.of_devices ? "client_id, key, secret and role"
+                          : "name, password, hash, role, topics, grants and any_client_id") +
+           "; --ignore-column skips another one";
   }
 
   bool check_header(const csv_record& header, const std::vector<user_column::id>& columns) {
@@ -157,7 +173,8 @@ class user_file_reader {
     for (size_t i = 0; i < record.cells.size(); ++i) {
       const csv_cell& cell = record.cells[i];
       const auto column = i < columns.size() ? columns[i] : user_column::unnamed;
-      const bool is_exact = column == user_column::name || column == user_column::password;
+      const bool is_exact = column == user_column::name || column == user_column::password ||
+                            column == user_column::key;
       std::string text = cell.quoted && is_exact ? cell.text : without_blanks(cell.text);
       if (text.empty() || column == user_column::ignored) continue;
       if (column == user_column::unnamed)
@@ -261,6 +278,49 @@ class user_file_reader {
   std::string take(const user_cells& cells, size_t line) {
     if (!std::ranges::all_of(cells, [](const std::string& text) { return utf8_valid(text); }))
       return "the text is not UTF-8. Hint: save the file as \"CSV UTF-8\"";
+    const std::string& name = cells[user_column::name];
+    const std::string what = o_.of_devices ? "the client ID" : "the name";
+    if (name.empty()) return what + " is empty";
+    if (has_control_character(name))
+      return what + " \"" + printable(name) +
+             "\" contains a control character. Hint: remove tabs, line breaks and the like";
+    return o_.of_devices ? take_device(cells, line) : take_user(cells, line);
+  }
+
+  std::string check_role(const std::string& role) const {
+    if (role.empty() || o_.roles.contains(role)) return {};
+    return "there is no role \"" + printable(role) + "\" in access.roles";
+  }
+
+  std::string claim_line(const std::string& name, size_t line) {
+    const std::string noun = o_.of_devices ? "device" : "user";
+    const auto [first, is_new] = file.lines.emplace(name, line);
+    if (!is_new)
+      return noun + " \"" + printable(name) + "\" is also on line " + std::to_string(first->second);
+    is_full_ = file.users.size() == user_file::users_max;
+    if (!is_full_) return {};
+    return "the file has more than " + std::to_string(user_file::users_max) + ' ' + noun +
+           "s. Hint: split it, and import each part";
+  }
+
+  std::string take_device(const user_cells& cells, size_t line) {
+    catalog::Devices one;
+    catalog::Device& d = *one.add_devices();
+    d.set_client_id(cells[user_column::name]);
+    d.set_key(cells[user_column::key]);
+    d.set_secret(cells[user_column::password]);
+    const std::string& role = cells[user_column::role].empty() ? o_.role : cells[user_column::role];
+    if (!role.empty()) d.set_role(role);
+    if (std::string error = check_role(role); !error.empty()) return error;
+    const bool is_complete = !d.key().empty() && !d.secret().empty();
+    if (std::string error = is_complete ? fault_of(d) : ""; !error.empty()) return error;
+    if (std::string error = claim_line(d.client_id(), line); !error.empty()) return error;
+    file.needs_dry_run |= !is_complete;
+    file.users.push_back(one.SerializeAsString());
+    return {};
+  }
+
+  std::string take_user(const user_cells& cells, size_t line) {
     catalog::User u;
     if (const std::string& topics = cells[user_column::topics]; !topics.empty())
       if (api::from_json("{\"topics\":" + topics + '}', u) || u.topics().empty())
@@ -272,10 +332,6 @@ class user_file_reader {
       *u.mutable_grants() = given.grants();
     }
     u.set_name(cells[user_column::name]);
-    if (u.name().empty()) return "the name is empty";
-    if (has_control_character(u.name()))
-      return "the name \"" + printable(u.name()) +
-             "\" contains a control character. Hint: remove tabs, line breaks and the like";
     if (std::string error = set_credential(cells, u); !error.empty()) return error;
     const auto any_id = truth_in_cell(cells[user_column::any_id]),
                is_super = truth_in_cell(cells[user_column::superuser]);
@@ -285,23 +341,14 @@ class user_file_reader {
     u.set_any_client_id(*any_id);
     u.set_role(*is_super ? o_.superuser_role : cells[user_column::role]);
     if (u.role().empty() && u.topics().empty()) u.set_role(o_.role);
-    if (!u.role().empty() && !o_.roles.contains(u.role()))
-      return "there is no role \"" + printable(u.role()) + "\" in access.roles";
-    file.needs_default_role |=
-        u.role().empty() && u.topics().empty() && !o_.roles.contains("default");
+    if (std::string error = check_role(u.role()); !error.empty()) return error;
+    file.needs_dry_run |= u.role().empty() && u.topics().empty() && !o_.roles.contains("default");
     if (std::string error = fault_of(u); !error.empty()) return printable(error);
-    const auto [first, is_new] = file.lines.emplace(u.name(), line);
-    if (!is_new)
-      return "user \"" + printable(u.name()) + "\" is also on line " +
-             std::to_string(first->second);
+    if (std::string error = claim_line(u.name(), line); !error.empty()) return error;
     if (u.any_client_id() && u.topics().empty())
       warn(line,
            "any_client_id applies only to a user with topics of its own. Hint: for others, "
            "set client_id: any in the role");
-    is_full_ = file.users.size() == user_file::users_max;
-    if (is_full_)
-      return "the file has more than " + std::to_string(user_file::users_max) +
-             " users. Hint: split it, and import each part";
     if (line_has_superuser_ && u.role().empty() && u.topics().empty())
       file.not_superusers.insert(u.name());
     catalog::Users one;

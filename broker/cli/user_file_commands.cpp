@@ -1,7 +1,8 @@
-// dunlin users import, export.
+// dunlin users import, export; dunlin devices import.
 #include <algorithm>
 #include <chrono>
 #include <fstream>
+#include <functional>
 #include <iostream>
 #include <map>
 #include <memory>
@@ -19,31 +20,35 @@ struct user_file_arguments {
   std::string file, format;
   user_file_options options;
   bool dry_run = false, without_secrets = false;
+  uint32_t grace_s = 0;
 };
+
+// Takes some of user_file::users, concatenated.
+using batch_sender =
+    std::function<std::optional<api::http_reply>(const std::string& packed, bool with_grants)>;
 
 // Sends the users in batches, each of which the node takes whole or not at all.
 // Nothing: it has printed an error.
-std::optional<catalog::ImportResult> send_user_batches(const node_command& c, const user_file& f,
-                                                       bool dry_run) {
+std::optional<catalog::ImportResult> send_batches(const user_file& f, const char* noun,
+                                                  bool dry_run, const batch_sender& send) {
   const std::deque<std::string>& users = f.users;
   constexpr size_t batch_bytes = 512 << 10, batch_users = 4'000;
   using clock = std::chrono::steady_clock;
   catalog::ImportResult total;
   auto told = clock::now();
   for (size_t sent = 0; sent < users.size();) {
-    catalog::UserBatch batch;
-    batch.set_replace_grants(sent < f.users_with_grants);
-    const size_t limit = batch.replace_grants() ? f.users_with_grants : users.size();
+    const bool with_grants = sent < f.users_with_grants;
+    const size_t limit = with_grants ? f.users_with_grants : users.size();
+    std::string packed;
     size_t end = sent;
-    while (end < limit && batch.packed().size() < batch_bytes && end - sent < batch_users)
-      batch.mutable_packed()->append(users[end++]);
-    batch.set_keep_any_client_id(!f.has_any_client_id);
-    batch.set_dry_run(dry_run);
+    while (end < limit && packed.size() < batch_bytes && end - sent < batch_users)
+      packed.append(users[end++]);
     catalog::ImportResult result;
-    if (!understood(ask(c, "POST", "/api/v1/import/users", api::to_request_json(batch)), result)) {
+    if (!understood(send(packed, with_grants), result)) {
       if (!dry_run)
-        std::cerr << "stopped after " << sent << " of " << users.size()
-                  << " users. Hint: run the command again; it leaves imported users as they are\n";
+        std::cerr << "stopped after " << sent << " of " << users.size() << ' ' << noun
+                  << ". Hint: run the command again; it leaves imported " << noun
+                  << " as they are\n";
       return {};
     }
     total.set_added(total.added() + result.added());
@@ -53,9 +58,37 @@ std::optional<catalog::ImportResult> send_user_batches(const node_command& c, co
     sent = end;
     if (clock::now() - told < std::chrono::seconds(1)) continue;
     told = clock::now();
-    std::cerr << sent << " of " << users.size() << " users\n";
+    std::cerr << sent << " of " << users.size() << ' ' << noun << '\n';
   }
   return total;
+}
+
+std::optional<catalog::ImportResult> send_user_batches(const node_command& c, const user_file& f,
+                                                       bool dry_run) {
+  return send_batches(f, "users", dry_run, [&](const std::string& packed, bool with_grants) {
+    catalog::UserBatch batch;
+    batch.set_packed(packed);
+    batch.set_replace_grants(with_grants);
+    batch.set_keep_any_client_id(!f.has_any_client_id);
+    batch.set_dry_run(dry_run);
+    return ask(c, "POST", "/api/v1/import/users", api::to_request_json(batch));
+  });
+}
+
+std::optional<catalog::ImportResult> send_device_batches(const node_command& c,
+                                                         const user_file_arguments& a,
+                                                         const user_file& f, bool dry_run) {
+  // Only the node knows which devices exist, and which are still in a grace period.
+  if (!dry_run && (f.needs_dry_run || a.grace_s > 0) && !send_device_batches(c, a, f, true))
+    return {};
+  return send_batches(f, "devices", dry_run, [&](const std::string& packed, bool) {
+    catalog::Devices batch;
+    batch.ParseFromString(packed);
+    if (a.grace_s > 0)
+      for (catalog::Device& d : *batch.mutable_devices()) d.set_grace_s(a.grace_s);
+    return ask(c, "POST", std::string("/api/v1/import/devices") + (dry_run ? "?dryRun=true" : ""),
+               api::to_request_json(batch));
+  });
 }
 
 // The catalog does not record who was a superuser, so without --superuser-role any role may be
@@ -97,7 +130,8 @@ void warn_of_kept_superusers(const node_command& c, const user_file_arguments& a
 
 int send_user_file(const node_command& c, const user_file_arguments& a, const user_file& f,
                    const api::AccessRoles& roles) {
-  const auto total = import_users(c, a.file, f, a.dry_run);
+  const auto total = a.options.of_devices ? send_device_batches(c, a, f, a.dry_run)
+                                          : import_users(c, a.file, f, a.dry_run);
   if (!total) return failed;
   if (!f.not_superusers.empty() && total->changed() + total->unchanged() > 0)
     warn_of_kept_superusers(c, a, f, roles);
@@ -173,7 +207,7 @@ int export_user_file(const node_command& c, const user_file_arguments& a,
 std::optional<catalog::ImportResult> import_users(const node_command& c, const std::string& path,
                                                   const user_file& f, bool dry_run) {
   // Only the node knows which users are new, and a file with an error must change nothing.
-  if (f.needs_default_role && !dry_run && !send_user_batches(c, f, true)) return {};
+  if (f.needs_dry_run && !dry_run && !send_user_batches(c, f, true)) return {};
   auto total = send_user_batches(c, f, dry_run);
   if (!total) return {};
   for (const catalog::User& u : total->shadowed().users())
@@ -183,6 +217,20 @@ std::optional<catalog::ImportResult> import_users(const node_command& c, const s
                 << "\" has no effect while access.users has a user of this name\n";
   total->clear_shadowed();
   return total;
+}
+
+void add_device_import(command_line& c, CLI::App& devices) {
+  const auto a = std::make_shared<user_file_arguments>();
+  a->options.of_devices = true;
+  CLI::App& in =
+      c.ask(devices, "import", "add or update the credentials of a CSV or JSON Lines file",
+            [a](const node_command& n) { return import_user_file(n, *a); });
+  in.add_option("file", a->file, "its columns are client_id, key, secret and role")->required();
+  in.add_flag("--dry-run", a->dry_run, "change nothing");
+  in.add_option("--role", a->options.role, "for lines without one");
+  add_seconds(in, "--grace", a->grace_s, "how long replaced secrets may stay valid");
+  in.add_option("--ignore-column", a->options.ignored_columns, "a column to skip")
+      ->allow_extra_args(false);
 }
 
 void add_user_file_commands(command_line& c, CLI::App& users) {

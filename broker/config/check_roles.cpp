@@ -150,6 +150,12 @@ void check_roles(const checker& k) {
       warn_of_automatic_subscription(k, i);
   for (int i = 0; i < a.users_size(); ++i)
     if (a.roles_size() > 0 || a.users(i).has_role()) check_role_of_user(k, i);
+  if (const std::string& name = k.config.product().device_role();
+      !name.empty() && !has_role(a, name))
+    k.fault("product.device_role", "there is no role \"" + name + '"', "add it to access.roles");
+  if (k.is_blank("product", "device_role"))
+    k.fault("product.device_role", "has no value",
+            "name a role; \"\" allows all of product.topics");
   if (a.roles_size() > 0 && a.anonymous() && !has_role(a, access::anonymous_role))
     k.warn(
         "access.roles",

@@ -31,6 +31,9 @@ constexpr protection protections[] = {
        return c.access().has_external_grants() && c.access().external_grants();
      },
      [](const config& c) { return !uses_external_grants(c); }},
+    {"product.device_role", "product: {device_role: \"\"}",
+     [](const config& c) { return !c.product().device_role().empty(); },
+     [](const config& c) { return c.product().topics_size() > 0; }},
     {"http.keys", "http: {keys: []}", [](const config& c) { return c.http().keys_size() > 0; }},
     {"cluster.secret", "cluster: {secret: \"\"}",
      [](const config& c) { return !c.cluster().secret().empty(); },

@@ -144,13 +144,18 @@ topic_settings to_topics(const config& c) {
 
 }  // namespace
 
-std::shared_ptr<const access::product_keys> to_product_keys(const config& c) {
+std::shared_ptr<const access::product_keys> to_product_keys(const config& c,
+                                                            const access::role_table* roles) {
   const auto& p = c.product();
   if (p.keys_size() == 0 && p.topics_size() == 0) return nullptr;
   auto keys = std::make_shared<access::product_keys>(
       std::vector<std::string>(p.topics().begin(), p.topics().end()), p.instance());
   for (const auto& k : p.keys())
     if (auto secret = configuration::secret_of(k); secret.ok()) keys->add(k.id(), *secret);
+  keys->set_default_device_role(p.device_role());
+  for (const auto& r : c.access().roles())
+    if (const access::role_ptr role = roles ? roles->find(r.name()) : nullptr)
+      keys->add_device_role(*role);
   return keys;
 }
 
@@ -184,7 +189,7 @@ settings to_settings(const config& c) {
   s.purges_on_reload = c.access().purge_on_reload();
   s.external_grants = uses_external_grants(c);
   s.accepts_jwts = c.access().has_jwt();
-  s.product = to_product_keys(c);
+  s.product = to_product_keys(c, s.roles.get());
   s.reserves_credential_ids = c.product().reserve_credential_ids();
   s.counts_amqp_disconnects = c.product().amqp_count_disconnects();
   s.guard = to_policy(c);

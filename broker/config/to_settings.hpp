@@ -12,7 +12,8 @@ namespace dunlin {
 // `c` must be one that load_config() has accepted.
 settings to_settings(const config& c);
 // A part of them, with what the files of the secrets have now. Null: there are no keys and topics.
-std::shared_ptr<const access::product_keys> to_product_keys(const config& c);
+std::shared_ptr<const access::product_keys> to_product_keys(const config& c,
+                                                            const access::role_table* roles);
 
 // Whether access.external_grants is in force, by default or because it is written.
 bool uses_external_grants(const config& c);

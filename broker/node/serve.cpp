@@ -77,7 +77,7 @@ constexpr std::chrono::milliseconds rules_stop_max{5'000};
 // The file of a secret may have changed where no key of the configuration has.
 void reload_product_keys(node& n, const config& c, operate::reload_outcome& told) {
   settings s = *n.shared_settings();
-  const auto keys = to_product_keys(c);
+  const auto keys = to_product_keys(c, s.roles.get());
   if (!keys || !s.product || keys->has_secrets_of(*s.product)) return;
   s.product = keys;
   n.put(std::move(s));

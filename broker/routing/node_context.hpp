@@ -135,6 +135,10 @@ struct node_context : routing_context {
   access::login_changes login_changes;
   access::held_names held_users;
   std::function<void(const std::string& name)> purge_former_user;  // any thread
+  // See broker/node/identity/previous_secrets.hpp.
+  std::function<void(const std::string& client_id, const std::string& signature,
+                     std::function<void()> done)>
+      end_previous_secret;
   // The present CAs and CRLs of a listener. Returns null if it has none.
   std::function<std::shared_ptr<const net::client_trust>(std::string_view listener)> trust_of;
   reactor_watch::all watches;  // by the reactor's index

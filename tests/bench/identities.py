@@ -3,7 +3,8 @@
 
     login       the node's CPU time for a login through an HTTPS login service
     handshake   its CPU time for a mutual TLS connection, without and with a registry of N devices
-    import      `dunlin users import` of N / 10 and N users with passwords, while a client is served
+    import      `dunlin users import` of N / 10 and N users with hashes, while a client is served
+    devices     `dunlin devices import` of N / 5 credentials into three nodes on PostgreSQL
     expiry      the return of N / 100 clients whose JWTs expire at once, against a restart
 
 Each part has its own nodes on 127.0.0.1. The exit code is 1 if a goal is missed. The goals are for
@@ -24,7 +25,7 @@ import sys
 import tempfile
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
@@ -34,7 +35,8 @@ from logins import field, varint
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "e2e"))
 from kit import wire  # noqa: E402
 from kit.certificates import Authority  # noqa: E402
-from kit.node import Dunlin, merge  # noqa: E402
+from kit.deployment import POSTGRESQL, Deployment  # noqa: E402
+from kit.node import Dunlin, merge, wait_until  # noqa: E402
 from kit.outside_logins import SECRET, base64url, token  # noqa: E402
 from kit.wire import Wire  # noqa: E402
 
@@ -175,32 +177,58 @@ def handshake(program: str, folder: Path, size: int) -> bool:
     return report(figure, "at most 10 % more", among <= 1.1 * without)
 
 
-def import_once(program: str, folder: Path, users: int) -> float:
-    with running(Dunlin(program, folder, CONFIG)) as node:
-        file = folder / "users.csv"
-        with file.open("w") as out:
-            out.write("name,password\n")
-            for n in range(users):
-                out.write(f"u{n},{os.urandom(12).hex()}\n")
-        probe, slowest = Wire.open(node.port, "probe", user="probe", password=KEY), 0.0
-        began = time.monotonic()
-        words = [program, "users", "import", str(file), "-c", str(node.config_path)]
-        with subprocess.Popen(words, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE) as importer:
-            while importer.poll() is None:
+def time_import(nodes: Sequence[Dunlin], kind: str, lines: Sequence[str]) -> float:
+    """Until every node has the last line, whose first cell is its name."""
+    file = nodes[0].folder / f"{kind}.csv"
+    file.write_text("\n".join(lines))
+    last = f"/api/v1/{kind}/{lines[-1].split(',')[0]}"
+    probes = [Wire.open(n.port, f"{n.port}@@@probe", user="probe", password=KEY) for n in nodes]
+    began, slowest = time.monotonic(), 0.0
+    words = [nodes[0].binary, kind, "import", str(file), "-c", str(nodes[0].config_path)]
+    with subprocess.Popen(words, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE) as importer:
+        while importer.poll() is None:
+            for probe in probes:
                 sent = time.monotonic()
                 probe.publish_acked("a/probe", "x")
                 slowest = max(slowest, time.monotonic() - sent)
-                time.sleep(0.01)
-            seconds = time.monotonic() - began
-            assert importer.returncode == 0, importer.communicate()[1]
-    print(f"import of {users} users: {seconds:.1f} s; slowest PUBACK {slowest * 1000:.0f} ms")
+            time.sleep(0.01)
+        assert importer.returncode == 0, importer.communicate()[1]
+    wait_until(lambda: all(node.api.get(last)[0] == 200 for node in nodes))
+    seconds = time.monotonic() - began
+    count = len(lines) - 1
+    print(f"import of {count} {kind}: {seconds:.1f} s; slowest PUBACK {slowest * 1000:.0f} ms")
     return seconds
+
+
+def random_base64(size: int) -> str:
+    return base64.b64encode(os.urandom(size)).decode()
+
+
+def import_once(program: str, folder: Path, users: int) -> float:
+    """The hashes have Mosquitto's form. With passwords, the node's hashing would take the time."""
+    lines = [f"u{n},$7$101${random_base64(12)}${random_base64(64)}" for n in range(users)]
+    with running(Dunlin(program, folder, CONFIG)) as node:
+        return time_import([node], "users", ["name,hash", *lines])
 
 
 def imports(program: str, folder: Path, size: int) -> bool:
     small, large = (import_once(program, folder / str(n), n) for n in (size // 10, size))
     figure = f"import: {large:.1f} s, {large / small:.1f} times that of a tenth"
     return report(figure, "at most 60 s, and about 10 times", large <= min(60, 12 * small))
+
+
+def devices(program: str, folder: Path, size: int) -> bool:
+    count = size // 5
+    lines = [f"GID_a@@@{n},DC.{random_base64(24)},DC.{random_base64(24)}" for n in range(count)]
+    with Deployment(POSTGRESQL, program, folder) as deploy:
+        nodes = deploy(merge(CONFIG, {"product": {"topics": ["a"]}}), count=3, start=False)
+        for node in nodes:
+            node.api.key = KEY
+            node.launch_only()
+        for node in nodes:
+            node.await_ready()
+        seconds = time_import(nodes, "devices", ["client_id,key,secret", *lines])
+    return report(f"devices: {seconds:.1f} s for {count}", "under 60 s", seconds < 60)
 
 
 class TokenFleet:
@@ -262,7 +290,8 @@ def expiry(program: str, folder: Path, size: int) -> bool:
 
 
 def main() -> int:
-    parts = {"login": login, "handshake": handshake, "import": imports, "expiry": expiry}
+    parts = {"login": login, "handshake": handshake, "import": imports}
+    parts |= {"devices": devices, "expiry": expiry}
     options = argparse.ArgumentParser(usage=__doc__.replace("%", "%%"))
     options.add_argument("program", type=os.path.abspath)
     options.add_argument("--size", type=int, default=1_000_000)

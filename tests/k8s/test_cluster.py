@@ -9,7 +9,7 @@ from kit.node import wait_until
 from kit.wire import Wire
 from kubernetes import ROOT, Forward, address, as_the_manual_says, await_ready, get, kubectl, manifests, pods, seconds_between, standings
 
-FOLDERS = [*sorted(f"overlays/{o.name}" for o in (ROOT / "k8s/overlays").iterdir()), "load", "load-tls", "monitoring"]
+FOLDERS = [*sorted(f"overlays/{o.name}" for o in (ROOT / "k8s/overlays").iterdir()), "load", "load-tls", "load-signed", "monitoring"]
 
 
 @pytest.mark.parametrize("folder", FOLDERS)

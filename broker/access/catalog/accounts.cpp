@@ -9,6 +9,7 @@
 #include "base/log.hpp"
 #include "base/wall_clock.hpp"
 #include "broker/access/authenticate.hpp"
+#include "broker/access/catalog/device_secrets.hpp"
 #include "broker/access/catalog/emqx_acl.hpp"
 #include "broker/access/catalog/restricted_names.hpp"
 #include "broker/access/password_hash.hpp"
@@ -129,19 +130,32 @@ verdict refuse_for_fault(const absl::Status& s) {
   return {reason::server_unavailable, "the node cannot read its catalog"};
 }
 
+verdict let_stored_device_in(const Item& item, const login& l, const store& items) {
+  const auto by_id = items.find("client/" + l.client_id);
+  if (!by_id.ok()) return refuse_for_fault(by_id.status());
+  std::shared_ptr<User> entry;
+  if (*by_id || !item.device().role().empty()) {
+    entry = std::make_shared<User>();
+    entry->set_client_id(l.client_id);
+    entry->set_role(item.device().role());
+    if (*by_id) *entry->mutable_grants() = (*by_id)->user().topics();
+  }
+  verdict v = let_device_in(std::move(entry), l);
+  v.user = item.device().key();
+  v.found.version = credential_version(item);
+  return v;
+}
+
 verdict check_device(const login& l, const access::product_login& form, const store& items) {
   const auto found = items.find("device/" + l.client_id);
   if (!found.ok()) return refuse_for_fault(found.status());
-  const Device device = *found ? (*found)->device() : Device();
-  const bool right = crypto::equal(access::sign(device.secret(), l.client_id), l.password);
-  if (!right || device.secret().empty() || device.key() != form.key || !l.product)
+  const Item item = found->value_or(Item());
+  const used_secret used = find_used_secret(item, l.password, l.client_id, wall_clock_ms());
+  if (used == used_secret::none || item.device().key() != form.key || !l.product)
     return {reason::bad_user_name_or_password, std::string(access::wrong_password)};
-  return {.user = device.key(),
-          .is_checked = true,
-          .is_elsewhere = true,
-          .role = l.product->role(),
-          .in_catalog = true,
-          .found = {.version = credential_version(**found)}};
+  verdict v = let_stored_device_in(item, l, items);
+  v.ends_previous_secret = used == used_secret::current && !item.previous_secret().empty();
+  return v;
 }
 
 // The user of the login, with what the catalog has for its client ID. It has no name if nobody
@@ -209,6 +223,23 @@ verdict let_in(const User& u, const login& l) {
   return v;
 }
 
+// A missing role refuses the device even if roles are not enforced, or if there are none.
+verdict let_device_in(std::shared_ptr<const User> entry, const login& l) {
+  const User& own = entry ? *entry : User::default_instance();
+  verdict v{.is_checked = true,
+            .is_elsewhere = true,
+            .role = l.product->device_role(own.role()),
+            .in_catalog = true};
+  if (!v.role) {
+    v.code = reason::not_authorized;
+    v.why = "there is no role \"" + own.role() + "\" in access.roles";
+  } else if (v.role->is_for_devices() || (l.roles && l.roles->enforced())) {
+    v.role = with_grants(std::move(v.role), own);
+  }
+  v.found.entry = std::move(entry);
+  return v;
+}
+
 verdict let_in_with_acl(User u, const login& l) {
   if (!l.roles)
     return {.code = reason::not_authorized,
@@ -229,10 +260,9 @@ verdict find_present_role(const login& l, const store& items, bool is_device) {
   if (is_device) {
     const auto found = items.find("device/" + l.client_id);
     if (!found.ok()) return refuse_for_fault(found.status());
-    if (!l.product || found->value_or(Item()).device().key() != l.user_name)
+    if (!l.product || !*found || (*found)->device().key() != l.user_name)
       return {reason::not_authorized, "its device credential was removed"};
-    return {.role = l.product->role(),
-            .found = {.version = *found ? credential_version(**found) : 0}};
+    return let_stored_device_in(**found, l, items);
   }
   auto user = find_user(l, items);
   if (!user.ok()) return refuse_for_fault(user.status());

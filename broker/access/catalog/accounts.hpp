@@ -42,7 +42,8 @@ struct evidence {
   uint64_t key_fingerprint = 0;  // of the key that has signed the JWT
   uint64_t version = 0;          // of the credential in the catalog; 0: none
   // The permissions of a catalog user, without its credential, so that a reload reads no disk. For
-  // an external user with access.external_grants: its grants, even if there are none.
+  // an external user with access.external_grants: its grants, even if there are none. For a device:
+  // its own role, and the permissions of its client ID as grants; null if it has neither.
   std::shared_ptr<const User> entry = {};
 };
 
@@ -59,6 +60,7 @@ struct verdict {
   std::string_view cause = {};  // of a refusal; static text for the operator, not for the client
   bool in_catalog = false;      // the user, custom identity or device is an item of the catalog
   evidence found = {};
+  bool ends_previous_secret = false;  // a device has used its new one (device_secrets.hpp)
 };
 
 // The operator's own service (access.http).
@@ -90,6 +92,8 @@ verdict check(const login& l, const sources& s);
 verdict check_token(const login& l, const access::web_tokens* keys);
 // What a user of this form may do here.
 verdict let_in(const User& u, const login& l);
+// The same for a device with this evidence::entry. Needs `l.product`.
+verdict let_device_in(std::shared_ptr<const User> entry, const login& l);
 // The same for a user whose `topics` come from an acl of EMQX. The role "default" decides about
 // the client ID.
 verdict let_in_with_acl(User u, const login& l);

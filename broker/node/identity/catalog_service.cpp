@@ -72,6 +72,7 @@ catalog_service::catalog_service(node_context& n, std::string data_dir,
                          [this, done = std::move(done)] { replication_.when_replicated(done); });
                    }}) {
   n.purge_former_user = [this](const std::string& name) { successors_.purge(name); };
+  n.end_previous_secret = std::bind_front(&previous_secrets::end, &previous_secrets_);
 }
 
 absl::Status catalog_service::open(const proto::Config& c) {
@@ -280,6 +281,7 @@ void catalog_service::share(const std::shared_ptr<const api::provider>& p) {
   users_.start(p);
   successors_.start(p);
   replication_.start(provider_, /*compares=*/!database_);
+  previous_secrets_.start(p);
   started_ = true;
 }
 

@@ -24,6 +24,7 @@
 #include "broker/node/identity/catalog_writer.hpp"
 #include "broker/node/identity/configured_users.hpp"
 #include "broker/node/identity/external_successors.hpp"
+#include "broker/node/identity/previous_secrets.hpp"
 #include "broker/routing/node_context.hpp"
 #include "proto/config.pb.h"
 
@@ -84,6 +85,7 @@ class catalog_service {
   catalog_writer writer_;
   configured_users users_{node_.held_users, writer_};
   external_successors successors_{writer_};
+  previous_secrets previous_secrets_{writer_, database_};
   completion_sequence checks_;           // each ends when the sessions have checked one change
   std::atomic<bool> tokens_due_{false};  // the sessions will check their tokens soon
 };

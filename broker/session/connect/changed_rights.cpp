@@ -74,7 +74,8 @@ std::string end_forbidden(client_host& s, const access::rights& r, revocation_sc
 // For a client that may still log in. Only a role of the file can be a reload's mistake.
 revocation_scope scope_of_lost_permission(session_base& s, const access::role& r, bool in_catalog) {
   const settings& now = s.node().in_force();
-  const bool is_of_file = !r.is_confined() && now.roles && now.roles->find(r.name());
+  const bool is_of_file =
+      r.is_for_devices() || (!r.is_confined() && now.roles && now.roles->find(r.name()));
   return is_of_file && !in_catalog && !now.purges_on_reload && s.state().expiry_s() > 0
              ? revocation_scope::withholding
              : revocation_scope::all_subscriptions;
@@ -246,7 +247,8 @@ void apply_changed_rights(client_host& s, client& c, bool in_catalog) {
   const core::topic_user who = c.checked_user();
   const access::role_ptr before = c.login() ? c.login()->role() : nullptr;
   c.set_role(now.role);
-  if (now.found.entry || is_external) c.login()->set_entry(now.found.entry);
+  const bool is_device = record.login() == catalog::LoginRecord::DEVICE_CREDENTIAL;
+  if (now.found.entry || is_external || is_device) c.login()->set_entry(now.found.entry);
   if (!find_due_filters(s, now.role, who).empty()) ask_to_subscribe_again(s);
   if (!now.role || !now.role->enforced()) return;
   if (before && before->may_use_id(who) && !now.role->may_use_id(who))

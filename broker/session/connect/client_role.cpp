@@ -14,6 +14,15 @@ namespace dunlin {
 
 namespace {
 
+void log_tolerated_connect(const core::topic_user& who, const std::string& role,
+                           const std::string& why) {
+  log::warn("would_be_forbidden", {{"client_id", who.client_id},
+                                   {"user", who.user_name},
+                                   {"role", role},
+                                   {"act", "connect"},
+                                   {"why", why}});
+}
+
 // Empty: the role allows it.
 std::string refused_by(const access::role_ptr& role, const settings& s, const connect_request& r,
                        const core::topic_user& who) {
@@ -29,7 +38,11 @@ std::string refused_by(const access::role_ptr& role, const settings& s, const co
   if (has_topic_rules(topic, s) && is_error(change_topic(s, who, topic, delay_s))) return {};
   const auto answer = access::rights(role, who).may_publish(topic, will.qos(), will.retain());
   note_p2p_denial(*role, answer);
-  return answer.allowed ? "" : "its will to " + std::string(topic) + ": " + explain(answer);
+  if (answer.is_permitted()) return {};
+  std::string why = "its will to " + std::string(topic) + ": " + explain(answer);
+  if (!answer.is_tolerated) return why;
+  log_tolerated_connect(who, role->name(), why);
+  return {};
 }
 
 // A gateway whose role does not allow the topic of its state connects without that will.
@@ -110,12 +123,7 @@ std::string admit(const node_context& n, identity who,
     r.may_be_foreign = may_be_foreign(s, r, who.in_catalog && !who.found.entry);
     return why;
   }
-  if (!why.empty())
-    log::warn("would_be_forbidden", {{"client_id", r.client_id},
-                                     {"user", user},
-                                     {"role", name},
-                                     {"act", "connect"},
-                                     {"why", why}});
+  if (!why.empty()) log_tolerated_connect({r.client_id, user}, name, why);
   return {};
 }
 

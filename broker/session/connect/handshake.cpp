@@ -263,6 +263,7 @@ class handshake final : public net::consumer {
   }
   void end_check() {
     if (check_->verdict.ask_service || check_->verdict.ask_keys) return ask_service();
+    if (check_->verdict.ends_previous_secret) return end_previous_secret();
     // Every external login passes here, also with fetched keys or a cached response of the service.
     const bool has_grants = node_.in_force().external_grants;
     if (has_grants && catalog::lacks_external_grants(check_->verdict) &&
@@ -296,6 +297,16 @@ class handshake final : public net::consumer {
         if (handshake* h = x->owner) h->end_check();
       });
     });
+  }
+
+  void end_previous_secret() {
+    check_->verdict.ends_previous_secret = false;
+    node_.end_previous_secret(client_id_, check_->login.password,
+                              [x = check_, home = &conn_->reactor()] {
+                                home->post([x] {
+                                  if (handshake* h = x->owner) h->end_check();
+                                });
+                              });
   }
 
   // -- AUTH (MQTT 5.0 section 4.12) --

@@ -72,7 +72,7 @@ bool login::may_subscribe(std::string_view filter) {
   const auto& roles = session_.node().in_force().roles;
   const bool is_closed = roles && roles->keeps_out(rights_->role(), filter);
   const auto answer = is_closed ? access::decision() : rights_->may_subscribe(filter);
-  return answer.allowed || passes(access::act::subscribe, filter, answer);
+  return answer.is_permitted() || passes(access::act::subscribe, filter, answer);
 }
 
 void login::check_deliveries() {
@@ -130,7 +130,7 @@ void login::note_denied(std::string_view what, std::string_view topic, const std
 // The log has one line a minute for each client. An MQTT 3 client learns nothing of a refused
 // message, so this line is what its owner has to go by.
 bool login::passes(access::act what, std::string_view topic, const access::decision& answer) {
-  const bool enforced = rights_->role().enforced();
+  const bool enforced = rights_->role().enforced() && !answer.is_tolerated;
   const char* event = enforced ? "forbidden" : "would_be_forbidden";
   const std::string why = explain(answer);
   note_p2p_denial(rights_->role(), answer);

@@ -42,9 +42,9 @@ class login final : public core::delivery_gate {
   bool may_publish(const mqtt::publish& p, bool repeats) {
     if (!rights_ || (repeats && !last_forbidden_ && !rights_->look_at_packets())) return true;
     const auto answer = rights_->may_publish(p.topic, p.qos, p.retain);
-    last_forbidden_ = !answer.allowed;
+    last_forbidden_ = !answer.is_permitted();
     lacks_p2p_rule_ = answer.lacks_p2p_rule;
-    return answer.allowed || passes(access::act::publish, p.topic, answer);
+    return answer.is_permitted() || passes(access::act::publish, p.topic, answer);
   }
   // Of the last may_publish(): see access::decision.
   bool lacks_p2p_rule() const { return lacks_p2p_rule_; }

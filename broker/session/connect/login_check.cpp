@@ -241,8 +241,10 @@ class login_checker {
   catalog::verdict catalog_item() const {
     if (!held_) return is_unchanged() ? catalog::verdict() : read_catalog();
     if (held_->is_outdated) return read_catalog();
-    if (!held_->entry) return product_role();
-    catalog::verdict v = catalog::let_in(*held_->entry, as_login());
+    const bool is_device = r_.login() == LoginRecord::DEVICE_CREDENTIAL;
+    if (is_device ? !s_.product : !held_->entry) return product_role();
+    catalog::verdict v = is_device ? catalog::let_device_in(held_->entry, as_login())
+                                   : catalog::let_in(*held_->entry, as_login());
     if (v.code == mqtt::reason::not_authorized) return without_permissions(v.why);
     return v;
   }

@@ -31,7 +31,7 @@ outcome about_topic(const settings& s, const access::rights& r, const api::Acces
     return {false, "denied by a limit, or by the result of topics.rewrite"};
   const auto d = publish ? r.may_publish(topic, static_cast<uint8_t>(q.qos()), q.retain())
                          : r.may_subscribe(topic);
-  return {d.allowed, "role " + r.role().name() + ": " + explain(d)};
+  return {d.is_permitted(), "role " + r.role().name() + ": " + explain(d)};
 }
 
 outcome with_role(const settings& s, const access::role_ptr& role, const api::AccessQuestion& q) {
@@ -78,12 +78,38 @@ absl::StatusOr<api::AccessDecision> decide_for_external_user(const api::AccessQu
   return d;
 }
 
+// A key that the client ID does not have is taken for a new credential. %u is the key.
+absl::StatusOr<api::AccessDecision> decide_for_device(api::AccessQuestion q, const std::string& key,
+                                                      const settings& s,
+                                                      const catalog::store* items) {
+  q.set_user_name(key);
+  const catalog::login l{.client_id = q.client_id(),
+                         .user_name = key,
+                         .password = {},
+                         .roles = s.roles,
+                         .product = s.product};
+  const catalog::verdict stored =
+      items ? catalog::find_present_role(l, *items, true) : catalog::verdict();
+  if (stored.code == mqtt::reason::server_unavailable) return absl::UnavailableError(stored.why);
+  auto entry = std::make_shared<catalog::User>();
+  if (stored.found.entry) *entry = *stored.found.entry;
+  if (!q.role().empty()) entry->set_role(q.role());
+  const catalog::verdict v = catalog::let_device_in(std::move(entry), l);
+  api::AccessDecision d = to_decision(s, v.role ? with_role(s, v.role, q) : outcome{false, v.why},
+                                      stored.found.entry ? "catalog" : "product");
+  d.set_not_for_tokens(false);
+  return d;
+}
+
 }  // namespace
 
 absl::StatusOr<api::AccessDecision> decide_access(const api::AccessQuestion& q, const settings& s,
                                                   const catalog::store* items) {
-  if (s.product && access::parse_product_login(q.user_name()))
+  if (const auto form = access::parse_product_login(q.user_name()); form && s.product) {
+    if (form->mode == "DeviceCredential")
+      return decide_for_device(q, std::string(form->key), s, items);
     return to_decision(s, with_role(s, s.product->role(), q), "product");
+  }
   if (!q.role().empty()) return decide_for_external_user(q, s, items, "given");
   if (!s.roles || q.user_name().empty() || (s.users && s.users->has(q.user_name())))
     return to_decision(s, with_named_role(s, q), "configuration");

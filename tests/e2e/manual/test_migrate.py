@@ -330,8 +330,10 @@ def test_a_device_of_the_product_moves_with_its_credential(make_node):
         asked = models.RegisterDeviceCredentialRequest(instance_id="i", client_id=f"GID_a@@@{n}")
         had = old.sdk.register_device_credential(asked).body.device_credential
     script = {}
-    exec(block("import json"), script)
-    script["copy_devices"](old.sdk, "i", "GID_a", new.api.base, secret)
+    exec(block("import csv"), script)
+    with open(new.folder / "devices.csv", "w") as file:
+        script["export_devices"](old.sdk, "i", "GID_a", file)
+    assert dunlin(new, *re.search("`dunlin (devices import .*?)`", PAGE)[1].split())[0] == 0
     new.api.key = secret
     assert new.api.get("/api/v1/devices")[1].count("GID_a@@@") == 120
 

@@ -2,8 +2,10 @@
 
 import contextlib
 import json
+import re
 import signal
 import socket
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -13,6 +15,8 @@ from kit.api import Api
 from kit.certificates import Authority
 from kit.load_tool import LoadTool
 from kit.node import free_ports, port_open, wait_until
+from kit.operator import dunlin
+from kit.permissions import ADMIN
 from kit.proxy import Proxy
 from kit.wire import Closed, Wire
 
@@ -28,6 +32,8 @@ SMALL = {
     "seconds": 1,
     "late_max": 60,
 }
+GUIDE = (K8S.parent / "docs/operate/load-testing.md").read_text().split("device credentials\n")[1]
+GUIDE_CONFIG, GUIDE_SCRIPT = re.findall("```\n(.*?)```", GUIDE, re.S)
 BACKEND = {"user": "backend", "password": "b"}
 LOGINS = {
     "user": "device%n",
@@ -58,8 +64,11 @@ def webhook():
 
 @pytest.fixture(scope="module")
 def nodes(module_deploy, authority, webhook):
+    roles = ACCESS["roles"] + yaml.safe_load(GUIDE_CONFIG)["access"]["roles"]
     config = {
-        "access": ACCESS,
+        "access": ACCESS | {"roles": roles},
+        "http": {"keys": [{"name": "admin", "role": "admin", "secret": ADMIN}]},
+        "product": {"keys": [{"id": "LTAI5tExample", "secret": "ak"}], "topics": ["loadtest"]},
         "connectors": [{"name": "load", "webhook": {"url": f"http://{webhook}/reports"}}],
         "rules": [{"id": "up", "type": "outbound", "connector": "load", "topics": ["hook/#"]}],
     }
@@ -67,6 +76,7 @@ def nodes(module_deploy, authority, webhook):
     pair = authority.server(module_deploy.kind)
     clients = {"client_certificate": "optional", "user_name_from": "cn"}
     for node in made:
+        node.api.key = ADMIN
         node.add_tls(pair, ca=str(authority.certificate), **clients).launch_only()
     for node in made:
         node.await_ready()
@@ -147,11 +157,49 @@ def test_each_device_has_its_certificate(nodes, start, authority):
     assert "meter09.pem: cannot read" in start(nodes, devices=3, **options).result()["error"]
 
 
-def test_the_arguments_of_the_job_pass(nodes, authority, monkeypatch):
+@pytest.fixture(scope="module")
+def signed(nodes):
+    """The guide's credentials, imported, and the arguments of its run."""
+    make, load, run = GUIDE_SCRIPT.replace("\\\n", "").splitlines()
+    subprocess.run(["bash", "-ec", make], cwd=nodes[0].folder, check=True)
+    assert dunlin(nodes[0], *load.split()[1:])[0] == 0
+    wait_until(lambda: nodes[-1].api.get("/api/v1/devices/GID_load@@@2000")[0] == 200)
+    words = [word.strip("'") for word in run.split()[2:]]
+    options = {name[2:].replace("-", "_"): value for name, value in zip(words[::2], words[1::2])}
+    return options | {"credentials": nodes[0].folder / options["credentials"]}
+
+
+@pytest.mark.parametrize("mqtt", ["5", "3.1.1"])
+def test_devices_sign_with_the_file_of_the_import(nodes, start, signed, mqtt):
+    options = signed | {"devices": 10, "user": None, "password": None, "backend_password": "ak"}
+    workers = [start(nodes, **options, **w, mqtt=mqtt) for w in team(2)]
+    result, _ = (w.result() for w in workers)
+    assert result["verdict"] == "ok" and result["expected"] == 180
+    wait_until(lambda: not sessions(nodes), what=lambda: sessions(nodes))
+    unsigned = start(nodes, **options | {"instance": None}).result()
+    assert "needs --instance" in unsigned["error"]
+
+
+def test_devices_sign_with_patterns_or_an_access_key(nodes, start, signed):
+    for n in range(10):
+        device = {"clientId": f"GID_p@@@{n}", "key": f"device{n}.k", "secret": f"secret-{n}"}
+        for node in nodes:  # so that each has it
+            assert node.api.call("POST", "/api/v1/devices", device)[0] == 201
+    options = {name: signed[name] for name in ("instance", "report_topic", "command_topic")}
+    result = start(nodes, user="device%n.k", client_id="GID_p@@@%n", **options).result()
+    assert result["verdict"] == "ok"
+    options |= {"user": signed["backend_user"], "password": "ak"}
+    assert start(nodes, **options, backend_user=None).result()["verdict"] == "ok"
+
+
+@pytest.mark.parametrize("overlays", [["load-tls"], ["load-tls", "load-signed"]], ids=" ".join)
+def test_the_arguments_of_the_job_pass(nodes, authority, monkeypatch, signed, overlays):
     job = next(yaml.safe_load_all((K8S / "load/job.yaml").read_text()))["spec"]
-    (tls,) = yaml.safe_load((K8S / "load-tls/kustomization.yaml").read_text())["patches"]
     given = job["template"]["spec"]["containers"][0]["args"]
-    given += [p["value"] for p in yaml.safe_load(tls["patch"]) if p["path"].endswith("args/-")]
+    for overlay in overlays:
+        (more,) = yaml.safe_load((K8S / overlay / "kustomization.yaml").read_text())["patches"]
+        given += [p["value"] for p in yaml.safe_load(more["patch"]) if p["path"].endswith("args/-")]
+    given = [a.replace("/etc/dunlin-load/devices.csv", str(signed["credentials"])) for a in given]
     assert f"--workers={job['completions']}" in given and job["parallelism"] == job["completions"]
     monkeypatch.setenv("MQTT_PASSWORD", "secret-%n")
     monkeypatch.setenv("MQTT_BACKEND_PASSWORD", "b")

@@ -95,6 +95,7 @@ const std::map<std::string, std::string> expected = {
     {"GET /api/v1/users/{name}/online", "boa"},
     {"GET /api/v1/devices", "a"},
     {"POST /api/v1/devices", "a"},
+    {"POST /api/v1/import/devices", "a"},
     {"GET /api/v1/devices/{id}", "a"},
     {"DELETE /api/v1/devices/{id}", "a"},
     {"GET /api/v1/rules/{id}/definition", "voa"},
