@@ -57,6 +57,20 @@ def round_trip(node, collector, send, receipts):
     await_steps(node, "order-1", "published command lamp", "sent lamp", "replied lamp")
     lost = found["nobody"][0]["commandId"]
     await_steps(node, lost, "published command nobody", "dropped no_session nobody")
+
+    unheard = {"mqttSecondTopic": "/unheard", "dunlinCommandId": "order-2", **lost_context}
+    send([order | {"dunlinCommandRequires": "luck"}, unheard])
+
+    def failures():
+        now = [(json.loads(body), context_in(p)) for body, p in receipts()]
+        return {(r.get("refusedCommandId"), r["reason"]): (r["state"], c) for r, c in now}
+
+    reused = "the client has a command with this ID and other content"
+    wanted = {
+        ("order-1", reused): ("invalid", context),
+        (None, "no_receiver"): ("dropped", lost_context),
+    }
+    wait_until(lambda: wanted.items() <= failures().items(), 90, failures, every=0.5)
     lamp.expect_nothing()
 
 
