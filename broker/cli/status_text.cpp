@@ -164,7 +164,8 @@ std::string rules_text(const api::Rules& rules) {
     rows.push_back(
         {r.id(), r.type(), inbound ? queue : clients, inbound ? clients : queue, r.state(),
          per_second, number(r.lag()),
-         r.lag() > 0 || r.oldest_ms() > 0 ? duration(r.oldest_ms()) : "-", number(r.dead_letters()),
+         r.lag() > 0 || r.oldest_ms() > 0 ? duration(r.oldest_ms()) : "-",
+         number(std::max(r.dead_letters(), r.dead_letters_kept())),
          r.last_error().empty() ? "-" : utc(r.last_error_ms()) + " " + printable(r.last_error())});
   }
   const auto add_if_counted = [&](const char* title, double (api::Rule::*count)() const) {

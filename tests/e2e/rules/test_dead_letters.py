@@ -118,6 +118,7 @@ def test_the_dead_letters_of_a_removed_rule_outlast_a_restart(deploy, hook, end)
     wait_until(lambda: "up" in node.api.rules(), what="the removed rule")
     (rule,) = json.loads(node.api.get("/api/v1/rules?cluster=true")[1])["rules"]
     assert (rule["state"], rule["deadLettersKept"]) == ("removed", 2)
+    assert command(node, "rules").split()[-2] == "2"
     about_it = [t["what"] for t in node.api.troubles() if t["subject"] == "rule up"]
     assert about_it == ["rule up has dead letters: 2"]
     assert sorted(letter["body"] for letter in node.api.dead_letters("up")) == ["1", "2"]
