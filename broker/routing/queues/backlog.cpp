@@ -171,7 +171,8 @@ void backlog::page_out(bool is_read) {
   // Paging may change the order, so it must not cross a position that has a meaning.
   size_t kept = std::max(maybe_sent_, is_read && size < index_size::at_limit ? read_soon : 0);
   for (const filter& f : filters_) kept = std::max(kept, f.left);
-  auto parts = waiting_.page_out(kept, least, [this] { return node_.disk->new_queue() | page_bits_; });
+  auto parts =
+      waiting_.page_out(kept, least, [this] { return node_.disk->new_queue() | page_bits_; });
   if (!parts.empty()) send({.appends = std::move(parts)});
 }
 

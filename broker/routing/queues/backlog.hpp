@@ -44,7 +44,8 @@ class backlog : public std::enable_shared_from_this<backlog> {
   using answer = std::function<result(core::tally&)>;
 
   // `page_bits` are set in the numbers of its pages.
-  backlog(routing_context& n, uint64_t queue, uint64_t page_bits = 0) : node_(n), queue_(queue), page_bits_(page_bits) {}
+  backlog(routing_context& n, uint64_t queue, uint64_t page_bits = 0)
+      : node_(n), queue_(queue), page_bits_(page_bits) {}
   // Before anything that asks the store.
   void attach(net::reactor& home, std::function<void(const answer&)> owner) {
     home_ = &home;

@@ -62,7 +62,8 @@ std::vector<pages::listed> pages::start(const segments::lives& l) {
   absl::flat_hash_map<std::tuple<uint64_t, uint32_t, bool>, uint64_t> lowest;
   for (auto p = all.rbegin(); p != all.rend(); ++p) {
     const bool is_aside = (p->what.number & core::aside_page_bit) != 0;
-    uint64_t& order = lowest.try_emplace({p->queue, p->what.share(), is_aside}, p->order).first->second;
+    uint64_t& order =
+        lowest.try_emplace({p->queue, p->what.share(), is_aside}, p->order).first->second;
     p->order = order = std::min(order, p->order);
   }
   const auto place = [](const listed& p) { return std::pair(p.queue, p.order); };

@@ -535,7 +535,8 @@ TEST_F(PagedQueue, ALatePageOfOldMessagesThatWereSetAsideMovesNoOtherPage) {
   while (ledger_->has_work()) write();
   std::vector<uint64_t> order;
   for (const auto all = start(); const auto& s : all.at(0).waiting) order.push_back(s.number);
-  EXPECT_EQ(order, (std::vector{core::page_name(aside, 1), messages_[1]->number(), core::page_name(own, 1)}));
+  EXPECT_EQ(order, (std::vector{core::page_name(aside, 1), messages_[1]->number(),
+                                core::page_name(own, 1)}));
 }
 
 TEST_F(PagedQueue, FinishedPagesDoNotReturnIfTheNodeEndsBeforeTheirDeletion) {
