@@ -33,7 +33,7 @@ struct session_backlog : backlog {
 
 struct aside_backlog : backlog {
   using backlog::backlog;
-  std::vector<store::entry> unwritten;  // until store_set_aside()
+  std::vector<core::delivery> unwritten;  // until store_set_aside()
 };
 
 // The key of what a session has set aside, among the backlogs of its reactor.
@@ -359,9 +359,7 @@ void set_aside_on_disk(session_base& s, core::delivery d) {
       if (a(t).can_let_go) b.let_go(in_memory_offline, false);
     });
   }
-  d.msg = d.msg->under(d.msg->topic());  // no message object may be in two requests
-  d.stored = true;
-  static_cast<aside_backlog&>(*aside).unwritten.push_back({s.status().queue, std::move(d), true});
+  static_cast<aside_backlog&>(*aside).unwritten.push_back(std::move(d));
 }
 
 void store_set_aside(session_base& s, core::tally& t) {
@@ -369,10 +367,7 @@ void store_set_aside(session_base& s, core::tally& t) {
   if (found == queues_of(s)->end()) return;
   auto& aside = static_cast<aside_backlog&>(*found->second);
   if (aside.unwritten.empty()) return;
-  for (const store::entry& e : aside.unwritten) aside.add(core::delivery(e.what));
-  s.node().disk->write({.add = std::exchange(aside.unwritten, {}),
-                        .queue = s.status().queue,
-                        .finished = std::exchange(t.finished, {})});
+  aside.add_copies(std::exchange(aside.unwritten, {}), t);
   aside.let_go(in_memory_offline, false);
 }
 

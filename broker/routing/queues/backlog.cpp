@@ -119,6 +119,17 @@ void backlog::send(store::page_request r, const names& unread) const {
 
 // -- messages come ------------------------------------------------------------
 
+void backlog::add_copies(std::vector<core::delivery> all, core::tally& t) {
+  store::request r{.queue = queue_, .finished = std::exchange(t.finished, {})};
+  for (core::delivery& d : all) {
+    d.msg = d.msg->under(d.msg->topic());  // no message object may be in two requests
+    d.stored = true;
+    r.add.push_back({queue_, d, true});
+    waiting_.add(std::move(d));
+  }
+  node_.disk->write(std::move(r));
+}
+
 // New pages may only follow the former ones.
 void backlog::restore(std::span<core::long_queue::stored> all) {
   constexpr size_t paged_at_once = 16 * size_t{core::page_messages_max};

@@ -65,6 +65,8 @@ class backlog : public std::enable_shared_from_this<backlog> {
 
   // -- messages come --
   void add(core::delivery&& d) { waiting_.add(std::move(d)); }
+  // Stores copies, and in the same write finishes what the tally lists.
+  void add_copies(std::vector<core::delivery> all, core::tally& t);
   // As in core::long_queue.
   void set_highest_in_front(uint64_t number) { waiting_.set_highest_in_front(number); }
   void restore(std::span<core::long_queue::stored> all);  // when the node starts
