@@ -10,6 +10,7 @@
 #include "base/json_limits.hpp"
 #include "base/log.hpp"
 #include "broker/api/http/proto_json.hpp"
+#include "broker/operate/text_search.hpp"
 
 namespace dunlin::api {
 
@@ -76,7 +77,7 @@ std::string searched_text(const AuditEntry& e) {
 
 bool audit_query::matches(const AuditEntry& e) const {
   return (kind.empty() || e.kind() == kind) && (before.empty() || e.id() < before) &&
-         (contains.empty() || searched_text(e).find(contains) != std::string::npos);
+         (contains.empty() || operate::has_part(searched_text(e), contains, ignores_case));
 }
 
 void identify_entries(const std::string& node, Audit& all) {

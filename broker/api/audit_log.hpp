@@ -23,6 +23,7 @@ struct audit_query {
   std::string kind = {}, contains = {};  // empty: any
   std::string before = {};               // an entry's ID; empty: from the newest
   size_t most = 100;
+  bool ignores_case = false;  // of `contains`
 
   bool matches(const AuditEntry& e) const;
 };

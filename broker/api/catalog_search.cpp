@@ -3,6 +3,8 @@
 #include <map>
 #include <utility>
 
+#include "broker/operate/text_search.hpp"
+
 namespace dunlin::api {
 namespace {
 
@@ -57,7 +59,7 @@ absl::StatusOr<catalog::Page> search_catalog(const catalog::store& items,
     if (!name.ok()) return name.status();
     page.set_next(*name);
     if (name->empty() || scanned == what.scanned_max) return page;
-    if (name->find(what.contains) == std::string::npos) continue;
+    if (!operate::has_part(*name, what.contains, what.ignores_case)) continue;
     const auto found = items.find(what.kind + *name);
     if (!found.ok()) return found.status();
     if (!*found) continue;

@@ -13,6 +13,7 @@ struct catalog_search {
   std::string prefix = {}, contains = {};  // of the name
   std::string from = {};                   // the first name to look at
   size_t most = 100;
+  bool ignores_case = false;    // of `contains`
   size_t scanned_max = 25'000;  // when it is reached, the page is short and has `next`
 };
 

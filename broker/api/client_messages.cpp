@@ -27,6 +27,7 @@ void fill(const operate::client_facts& from, const std::string& node, Client& to
     to.set_last_drop_reason(from.drops.last_reason);
     to.set_last_drop_at_ms(static_cast<double>(from.drops.last_at_ms));
   }
+  if (from.is_incomplete) to.set_incomplete(true);
   to.set_held(from.held);
   to.set_holds_publishers(from.holds_publishers);
   to.set_slow(from.slow);

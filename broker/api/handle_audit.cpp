@@ -29,7 +29,8 @@ void list_audit(const std::shared_ptr<const node_provider>& p, const request& r,
   const bool of_cluster = r.is_true("cluster");
   // By default, one node's log is not paged.
   const size_t most = of_cluster || r.query.contains("max") ? r.number("max") : SIZE_MAX;
-  const audit_query what{r.text("kind"), r.text("contains"), r.text("from"), most};
+  const audit_query what{r.text("kind"), r.text("contains"), r.text("from"), most,
+                         r.is_true("ignoreCase")};
   if (!of_cluster || r.from_node) return done(audit_page(what, p->changes->show()));
   gather<Audit>(p, r, done, [p, what, done](const gathered<Audit>& others) {
     Audit all = p->changes->show();
@@ -59,7 +60,7 @@ void add_audit(router& r, const std::shared_ptr<const node_provider>& p) {
       .query({param::whole_cluster(),
               param::text("kind").about("One of change, secret_read, token."),
               param::text("contains").about("Only entries that contain this text."),
-              param::page_size(), param::cursor()});
+              param::page_size(), param::cursor(), param::ignore_case()});
 }
 
 }  // namespace dunlin::api

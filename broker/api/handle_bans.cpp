@@ -4,6 +4,7 @@
 
 #include "broker/api/http/proto_json.hpp"
 #include "broker/api/routes.hpp"
+#include "broker/operate/text_search.hpp"
 #include "proto/api.pb.h"
 
 namespace dunlin::api {
@@ -93,9 +94,12 @@ void list_bans(const ban_provider& p, const request& r, const respond& done) {
   const int64_t now = p.now_ms();
   std::vector<guard::ban> found;
   Bans out;
-  p.bans->visit_from(r.text("from"), [&, part = r.text("contains")](const guard::ban& b) {
-    if (b.over(now) || (b.value.find(part) == part.npos && b.reason.find(part) == part.npos))
-      return true;
+  const std::string& part = r.text("contains");
+  const auto matches = [&part, ignores_case = r.is_true("ignoreCase")](std::string_view text) {
+    return operate::has_part(text, part, ignores_case);
+  };
+  p.bans->visit_from(r.text("from"), [&](const guard::ban& b) {
+    if (b.over(now) || !(matches(b.value) || matches(b.reason))) return true;
     if (found.size() < most)
       found.push_back(b);
     else
@@ -146,7 +150,7 @@ void add_bans(router& r, const std::shared_ptr<const ban_provider>& p) {
   r.add("GET", "/api/v1/bans", right::read, with(p, list_bans))
       .describe<Bans>("The active bans; contains searches their values and reasons.")
       .query({param::text("contains").about("A part of the value or reason."),
-              param::page_size(SIZE_MAX), param::cursor()});
+              param::page_size(SIZE_MAX), param::cursor(), param::ignore_case()});
   r.add("POST", "/api/v1/bans", right::operate, with(p, add_ban))
       .describe<Ban>("Adds a ban.", {201})
       .body<Ban>("exactly one of clientId, userName and address");

@@ -111,8 +111,8 @@ response not_found(const std::string& id) {
 
 template <class T, class List>
 void list_items(const catalog_ptr& c, const request& r, const respond& done) {
-  const catalog_search what{kind<T>::prefix, r.text("prefix"), r.text("contains"), r.text("from"),
-                            r.number("max")};
+  const catalog_search what{kind<T>::prefix, r.text("prefix"), r.text("contains"),
+                            r.text("from"),  r.number("max"),  r.is_true("ignoreCase")};
   const bool by_name = r.query.size() > r.query.count("from");
   with_catalog(c, done, [what, by_name, done](const catalog::store& items) {
     const auto page =
@@ -479,7 +479,7 @@ void change_item(const catalog_ptr& c, std::string key, const respond& done, cat
 void add_catalog(router& r, const std::shared_ptr<const provider>& p, const catalog_ptr& c) {
   const std::vector search{param::text("prefix").about("The beginning of the name or ID."),
                            param::text("contains").about("A part of the name or ID."),
-                           param::page_size(), param::cursor()};
+                           param::page_size(), param::cursor(), param::ignore_case()};
   r.add("GET", "/api/v1/users", right::administer, with(c, list_items<User, Users>))
       .describe<Users>(
           "Users in the catalog, without those of access.users. With prefix, contains or max they "

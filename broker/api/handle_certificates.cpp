@@ -8,6 +8,7 @@
 #include "broker/access/catalog/certificates.hpp"
 #include "broker/api/handle_catalog.hpp"
 #include "broker/api/http/proto_json.hpp"
+#include "broker/operate/text_search.hpp"
 #include "proto/api.pb.h"
 
 namespace dunlin::api {
@@ -196,7 +197,8 @@ void delete_authority(const registry_call& c) {
 // Those of the next certificates whose serial number or subject contains `part`.
 absl::StatusOr<catalog::Certificates> search_certificates(const catalog::store& items,
                                                           catalog::certificates::query q,
-                                                          const std::string& part) {
+                                                          const std::string& part,
+                                                          bool ignores_case) {
   constexpr size_t scanned_max = 10'000;
   const size_t most = q.most;
   q.most = scanned_max;
@@ -214,8 +216,8 @@ absl::StatusOr<catalog::Certificates> search_certificates(const catalog::store& 
     const auto item = items.find(
         catalog::key_of_certificate(catalog::certificate_kind, one.ca_id(), one.serial()));
     if (!item.ok()) return item.status();
-    if (one.serial().find(part) != std::string::npos ||
-        (*item && (*item)->subject().find(part) != std::string::npos))
+    if (operate::has_part(one.serial(), part, ignores_case) ||
+        (*item && operate::has_part((*item)->subject(), part, ignores_case)))
       *page.add_certificates() = one;
   }
   return page;
@@ -238,7 +240,7 @@ void list_certificates(const registry_call& c) {
   auto page =
       part.empty()
           ? absl::StatusOr<catalog::Certificates>(certificate_registry().list(q, wall_clock_ms()))
-          : search_certificates(c.items, q, part);
+          : search_certificates(c.items, q, part, c.asked.is_true("ignoreCase"));
   if (!page.ok()) return c.done(disk_fault(page.status()));
   for (auto& one : *page->mutable_certificates())
     if (!c.add_content(one)) return;
@@ -327,7 +329,7 @@ void add_certificates(router& to, const catalog_ptr& c) {
                   .about("Only those that expire within this time, such as 30d."),
               param::cursor(),
               param::number("skip", 0, 0, UINT32_MAX).about("The number of certificates to omit."),
-              param::page_size()});
+              param::page_size(), param::ignore_case()});
   r.add("GET", "/api/v1/certificates/{ca}/{serial}", right::administer, serve(show_certificate))
       .describe<catalog::Certificate>("One device certificate.");
   r.add("DELETE", "/api/v1/certificates/{ca}/{serial}", right::administer,

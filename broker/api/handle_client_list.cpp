@@ -20,6 +20,7 @@ std::optional<std::string> read_client_query(const request& r, bool has_offline_
   what.most = r.number("max");
   what.prefix = r.text("prefix");
   what.contains = r.text("contains");
+  what.ignores_case = r.is_true("ignoreCase");
   what.user = r.text("userName");
   what.listener = r.text("listener");
   what.connected = r.boolean("connected");
@@ -83,7 +84,7 @@ void add_client_list(router& r, const std::shared_ptr<const client_provider>& p)
               param::boolean("connected").about("Whether the client is connected."),
               param::text("topic").about("Only subscribers of this topic."),
               param::text("filter").about("Only subscribers of a topic that this filter matches."),
-              param::page_size(), param::cursor()});
+              param::page_size(), param::cursor(), param::ignore_case()});
 }
 
 }  // namespace dunlin::api

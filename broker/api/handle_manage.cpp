@@ -68,8 +68,11 @@ Listeners own_listeners(const node_provider& p) {
     to.set_transport(l.transport);
     to.set_connections(static_cast<double>(l.open));
     to.set_certificate_expires_ms(static_cast<double>(l.certificate_expires_s) * 1000);
-    for (const auto& configured : in_force->values.listeners())
-      if (configured.name() == l.name) to.set_address(clean(configured.address()));
+    for (const auto& configured : in_force->values.listeners()) {
+      if (configured.name() != l.name) continue;
+      to.set_address(clean(configured.address()));
+      if (to.transport().starts_with("websocket")) to.set_path(clean(configured.path()));
+    }
     if (to.address().empty()) to.set_address(clean(in_force->values.cluster().listen()));
   }
   return out;

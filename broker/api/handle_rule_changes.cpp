@@ -2,6 +2,7 @@
 // restart and every node runs them (broker/node/backends/catalog_rules.hpp).
 #include <optional>
 
+#include "base/stable_hash.hpp"
 #include "broker/api/handle_catalog.hpp"
 #include "broker/config/rule_json.hpp"
 #include "proto/api.pb.h"
@@ -16,7 +17,25 @@ struct rule_call {
   std::optional<proto::Rule> configured = {};
   std::string place = {};   // of the configured one: "dunlin.yaml:5:10"
   std::string stored = {};  // in the catalog, as JSON; empty: none
+  std::map<std::string, std::string> headers = {};
 };
+
+std::string tag_of_rule(const std::string& json) {
+  return '"' + std::to_string(stable_hash(json)) + '"';
+}
+
+// A proxy may have made the tag a weak one.
+std::optional<response> check_rule_unchanged(const rule_call& c) {
+  const auto none = c.headers.find("if-none-match"), same = c.headers.find("if-match");
+  if (none != c.headers.end() && none->second == "*" && !c.stored.empty())
+    return error_response(412, "a rule with the ID " + c.id + " already exists");
+  if (same == c.headers.end()) return {};
+  if (c.stored.empty()) return error_response(412, "the rule was removed after you read it");
+  if (same->second == "*" || same->second.find(tag_of_rule(c.stored)) != std::string::npos)
+    return {};
+  return error_response(412, "the rule was changed after you read it",
+                        "read it again, and repeat your change");
+}
 
 response show(const proto::Rule& r) {
   return {200, "application/json", configuration::to_json(r) + '\n'};
@@ -44,6 +63,7 @@ catalog_change store(const rule_call& c, const std::string& json, const response
 
 catalog_change put_rule(const rule_call& c) {
   if (c.configured) return not_of_the_api(c);
+  if (const auto conflict = check_rule_unchanged(c)) return *conflict;
   auto rule = configuration::read_rule(c.body);
   if (!rule.ok()) return wrong_rule(rule.status());
   if (rule->has_id() && rule->id() != c.id)
@@ -71,13 +91,15 @@ catalog_change remove_rule(const rule_call& c) {
 
 catalog_change show_definition(const rule_call& c) {
   if (c.configured) return show(*c.configured);
-  return c.stored.empty() ? not_of_the_api(c) : response{200, "application/json", c.stored + '\n'};
+  if (c.stored.empty()) return not_of_the_api(c);
+  return response{200, "application/json", c.stored + '\n', {{"ETag", tag_of_rule(c.stored)}}};
 }
 
 handler with_rule(const std::shared_ptr<const rule_provider>& p, const catalog_ptr& node,
                   catalog_change (*then)(const rule_call&)) {
   return [p, node, then](const request& r, const respond& done) {
     rule_call c{node, r.parameters.at("id"), r.body};
+    c.headers = r.headers;
     const auto file = p->configuration();
     for (int i = 0; i < file->values.rules_size(); ++i) {
       if (file->values.rules(i).id() != c.id) continue;
@@ -111,7 +133,9 @@ void add_rule_changes(router& r, const std::shared_ptr<const rule_provider>& p,
   r.add("GET", "/api/v1/rules/{id}/definition", right::read, with_rule(p, c, show_definition))
       .describe<proto::Rule>("The definition of a rule.");
   r.add("PUT", "/api/v1/rules/{id}", right::administer, with_rule(p, c, put_rule))
-      .describe<proto::Rule>("Creates or replaces a rule.")
+      .describe<proto::Rule>(
+          "Creates or replaces a rule. With the definition's ETag in If-Match, or with "
+          "If-None-Match: *, a conflict gets 412.")
       .body<proto::Rule>("type, and the fields that this type needs");
   r.add("DELETE", "/api/v1/rules/{id}", right::administer, with_rule(p, c, remove_rule))
       .describe<Done>("Removes a rule.");

@@ -40,7 +40,7 @@ class share_listing : public std::enable_shared_from_this<share_listing> {
     uint8_t qos = 0;
   };
   struct holding {
-    uint64_t sent = 0, unsent = 0;
+    uint64_t sent = 0, unsent = 0, queued = 0;
   };
 
   // Every group is asked, so this copies nothing.
@@ -124,13 +124,14 @@ class share_listing : public std::enable_shared_from_this<share_listing> {
       const uint64_t unsent_bytes = h.unsent * average_bytes + paged.bytes;
       h.unsent += paged.messages;
       api::Share& to = m.of->figures;
+      // An offline member keeps its unsent messages for whichever member connects first.
+      if (!s.connection()) h.queued = std::exchange(h.unsent, 0);
       if (s.connection()) {
         to.set_connected_members(to.connected_members() + 1);
-      } else {  // it keeps its unsent messages for whichever member connects first
+      } else {
         to.set_offline_members(to.offline_members() + 1);
         to.set_queued_bytes(to.queued_bytes() + static_cast<double>(unsent_bytes));
-        to.set_queued_messages(to.queued_messages() +
-                               static_cast<double>(std::exchange(h.unsent, 0)));
+        to.set_queued_messages(to.queued_messages() + static_cast<double>(h.queued));
       }
       to.set_held_messages(to.held_messages() + static_cast<double>(h.sent + h.unsent));
       if (query_.with_members) describe(s, m.qos, h, *to.add_members());
@@ -145,6 +146,7 @@ class share_listing : public std::enable_shared_from_this<share_listing> {
     to.set_qos(qos);
     to.set_held_messages(static_cast<double>(h.sent + h.unsent));
     to.set_in_flight(static_cast<double>(h.sent));
+    if (h.queued > 0) to.set_queued_messages(static_cast<double>(h.queued));
   }
 
   void finish() {

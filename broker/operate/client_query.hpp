@@ -12,6 +12,7 @@
 #include "broker/mqtt/packet.hpp"
 #include "broker/operate/page.hpp"
 #include "broker/operate/session_facts.hpp"
+#include "broker/operate/text_search.hpp"
 
 namespace dunlin::operate {
 
@@ -41,8 +42,10 @@ struct client_query {
   std::string listener = {};
   std::optional<guard::network> address = {};
   std::optional<bool> connected = {};
-  std::string topic = {};  // only clients that get what is published there, with those filters
+  std::string topic = {};     // only clients that get what is published there, with those filters
+  bool ignores_case = false;  // of `contains`
 
+  bool has_part_in(std::string_view id) const { return has_part(id, contains, ignores_case); }
   // Does not look at the topic.
   bool matches(const session_facts& f) const;
 };

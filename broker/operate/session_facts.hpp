@@ -43,7 +43,7 @@ struct session_facts {
   std::string address = {};   // of the connection; empty: offline
   std::string listener = {};  // its name
   std::string user = {};
-  std::string version = {};  // of MQTT: 3.1, 3.1.1, 5.0
+  std::string version = {};  // of MQTT: 3.1, 3.1.1, 5.0; empty: unknown
   uint64_t keep_alive_s = 0;
   uint64_t session_expiry_s = 0;
   uint64_t subscriptions = 0;
@@ -56,6 +56,7 @@ struct session_facts {
   bool holds_publishers = false;  // since its output or its queue is full
   bool slow = false;              // for longer than limits.slow_grace_ms
   int64_t connected_at_ms = 0;    // since the epoch; 0: offline
+  bool is_incomplete = false;     // the database has not added its part of the queue and the drops
 };
 
 }  // namespace dunlin::operate

@@ -514,7 +514,9 @@ operate::session_facts session::facts() const {
   operate::session_facts f;
   f.found = true;
   f.client_id = client_id();
-  f.version = mqtt::to_string(state_.to_client.client().ver);
+  // No store keeps the version, so it is unknown until the client has connected to this process.
+  if (connection() || client_.listener())
+    f.version = mqtt::to_string(state_.to_client.client().ver);
   f.session_expiry_s = state_.expiry_s();
   f.subscriptions = state_.subscriptions().size();
   f.user = state_.user_name();

@@ -60,6 +60,10 @@ query_parameter boolean(std::string name) {
   return {.name = std::move(name), .schema = R"({"type":"boolean"})", .parse = parse};
 }
 
+query_parameter ignore_case() {
+  return boolean("ignoreCase").about("Ignores the case of ASCII letters in contains.");
+}
+
 query_parameter number(std::string name, uint64_t otherwise, uint64_t least, uint64_t most) {
   return {.name = std::move(name),
           .schema = range_schema(least, most),

@@ -41,6 +41,8 @@ query_parameter page_size(uint64_t otherwise = 100);
 query_parameter cursor();
 // "cluster"
 query_parameter whole_cluster();
+// "ignoreCase", for the parameter "contains".
+query_parameter ignore_case();
 // A 64-bit sequence number.
 query_parameter position(std::string name, uint64_t otherwise, uint64_t most);
 // Milliseconds since the epoch, or a time such as "2027-01-31 12:00:00+08:00".

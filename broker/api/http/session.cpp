@@ -12,6 +12,7 @@
 #include <boost/beast/http/write.hpp>
 
 #include <absl/strings/ascii.h>
+#include <absl/strings/str_replace.h>
 
 #include <algorithm>
 #include <atomic>
@@ -45,6 +46,12 @@ asio::ip::address plain(const asio::ip::address& a) {
 }
 
 // Probes are answered at once and at all times, whatever else is in progress.
+// A browser resolves the parts "." and ".." of a path, even encoded ones. For such a name, the
+// console appends a byte that UTF-8 never contains.
+std::string without_dot_marks(std::string_view path) {
+  return absl::StrReplaceAll(std::string(path), {{"/.%FF", "/."}, {"/..%FF", "/.."}});
+}
+
 bool is_probe(const request& r) { return r.path == "/healthz" || r.path == "/readyz"; }
 
 // Every route that can be asked to wait has the parameter `wait`. "0" and "0s" do not wait.
@@ -275,7 +282,7 @@ std::optional<response> http_session::prepare(request& into) {
   const std::string_view target = view(from.target());
   const size_t question = target.find('?');
   into.method = view(from.method_string());
-  into.path = target.substr(0, question);
+  into.path = without_dot_marks(target.substr(0, question));
   into.raw_query = question == target.npos ? "" : target.substr(question + 1);
   for (const auto& field : from) {
     std::string name(view(field.name_string()));

@@ -1,7 +1,5 @@
 #include "broker/node/backends/dead_letters.hpp"
 
-#include <absl/strings/ascii.h>
-
 #include <algorithm>
 #include <caf/all.hpp>
 #include <thread>
@@ -9,6 +7,7 @@
 #include <vector>
 
 #include "base/completion_guard.hpp"
+#include "broker/operate/text_search.hpp"
 #include "rules/record.hpp"
 #include "runtime/spawn_function.hpp"
 
@@ -131,10 +130,7 @@ absl::Status await_retry_turn(retry& r, const std::shared_ptr<running_retries>& 
 }
 
 bool letter_matches(const rules::dead_letter& l, const rules::dead_letter_query& q) {
-  const auto has_text = [&q](std::string_view in) {
-    const auto lower = [](char c) { return absl::ascii_tolower(static_cast<unsigned char>(c)); };
-    return !std::ranges::search(in, q.text, {}, lower, lower).empty();
-  };
+  const auto has_text = [&q](std::string_view in) { return operate::has_part(in, q.text, true); };
   if (q.text.empty() || has_text(l.reason)) return true;
   std::string_view records = l.record;
   rules::device_message m;

@@ -110,7 +110,7 @@ class search : public std::enable_shared_from_this<search> {
       all.for_each_in(at_.slot, [&](const registry_entry& e) {
         ++looked_at;
         if (e.client_id() < at_.client_id || !e.client_id().starts_with(what_.prefix)) return;
-        if (e.client_id().find(what_.contains) == std::string::npos) return;
+        if (!what_.has_part_in(e.client_id())) return;
         if (subscribers_ && !subscribers_->contains({at_.slot, std::string(e.client_id())})) return;
         if (what_.connected && e.status()->online.load() != *what_.connected) return;
         by_reactor[session_of(e.who)->home().index()].push_back(e.who);
@@ -139,7 +139,7 @@ class search : public std::enable_shared_from_this<search> {
     }
     std::erase_if(some, [this](const session_actor& s) {
       const std::string id(session_of(s)->client_id());
-      return operate::client_place::of(id) < what_.from || id.find(what_.contains) == id.npos;
+      return operate::client_place::of(id) < what_.from || !what_.has_part_in(id);
     });
     read(some);
   }

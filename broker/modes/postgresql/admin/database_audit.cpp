@@ -62,17 +62,18 @@ void database_audit::await_written() {
 void database_audit::read(const api::audit_query& what,
                           const std::function<void(const absl::StatusOr<api::Audit>&)>& done) {
   using postgresql::bytea;
-  queries_.execute("read_audit",
-                   postgresql::parameters(bytea{what.kind}, bytea{what.contains},
-                                          bytea{what.before}, static_cast<int32_t>(what.most)),
-                   [done](const absl::StatusOr<postgresql::rows>& found) {
-                     if (!found.ok()) return done(found.status());
-                     api::Audit all;
-                     for (const postgresql::row r : *found)
-                       if (api::AuditEntry e; e.ParseFromString(std::string(r[0].bytes())))
-                         *all.add_changes() = std::move(e);
-                     done(all);
-                   });
+  queries_.execute(
+      "read_audit",
+      postgresql::parameters(bytea{what.kind}, bytea{what.contains}, bytea{what.before},
+                             static_cast<int32_t>(what.most), what.ignores_case),
+      [done](const absl::StatusOr<postgresql::rows>& found) {
+        if (!found.ok()) return done(found.status());
+        api::Audit all;
+        for (const postgresql::row r : *found)
+          if (api::AuditEntry e; e.ParseFromString(std::string(r[0].bytes())))
+            *all.add_changes() = std::move(e);
+        done(all);
+      });
 }
 
 }  // namespace dunlin

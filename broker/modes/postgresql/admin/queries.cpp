@@ -60,7 +60,8 @@ postgresql::parameters list_parameters(const operate::client_query& what,
       id, bytea{std::string_view(place).substr(id.size())}, bytea{what.prefix},
       bytea{what.contains}, bytea{what.user}, filters, static_cast<int32_t>(most),
       what.topic.empty() ? scan_rows_max : scan_subscribers_max,
-      bytea{filters.empty() ? std::string_view(what.topic) : std::string_view("")});
+      bytea{filters.empty() ? std::string_view(what.topic) : std::string_view("")},
+      what.ignores_case);
 }
 
 }  // namespace

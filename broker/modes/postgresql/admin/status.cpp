@@ -92,8 +92,8 @@ void database_status::list_offline(const operate::client_query& what, const std:
     return queries_.find(std::string(to), [what, done](const auto& found) {
       if (!found.ok()) return done(found.status());
       operate::offline_page page;
-      if (const auto& c = *found; c && c->node.empty() && what.matches(*c) &&
-                                  c->client_id.find(what.contains) != std::string::npos)
+      if (const auto& c = *found;
+          c && c->node.empty() && what.matches(*c) && what.has_part_in(c->client_id))
         page.items.emplace_back(*c).filters = {{what.topic}};
       done(std::move(page));
     });

@@ -73,6 +73,8 @@ class stored_figures : public std::enable_shared_from_this<stored_figures> {
       for (Figures& f : all)
         if (const auto row = by_id.find(f.client_id); row != by_id.end())
           complete_figures(f, *row->second);
+        else if constexpr (std::is_base_of_v<operate::session_facts, Figures>)
+          f.is_incomplete = f.backlog.queue != 0;
       done(std::move(all));
     };
     queries_.summarize(stored, in_time(std::move(apply)));

@@ -149,11 +149,20 @@ BEGIN
   RETURN '^([$]share/[^/]+/)?' || CASE WHEN levels[1] LIKE '$%' THEN '(?![+#])' ELSE '(?![$])' END || here || '$';
 END $$;
 
+-- As in broker/operate/text_search.hpp.
+CREATE FUNCTION has_part(whole bytea, part bytea, ignores_case bool) RETURNS bool LANGUAGE sql IMMUTABLE AS $$
+  SELECT CASE WHEN ignores_case
+    THEN position(decode(lower(encode(part, 'escape') COLLATE "C"), 'escape')
+                  IN decode(lower(encode(whole, 'escape') COLLATE "C"), 'escape'))
+    ELSE position(part IN whole) END > 0 $$;
+COMMENT ON FUNCTION has_part IS 'inherits';
+
 -- The offline sessions after a place, by client ID; with `keys` the subscribers of these filters, by
 -- id. Reads at most `scan_max` rows. Unless the list ends, the last row has only the next place.
 -- With `overlapping`, only sessions with a subscription that overlaps with that filter.
 CREATE FUNCTION list_sessions(after_id uuid, after_name bytea, prefix bytea, part bytea,
-                              of_user bytea, keys uuid[], most int, scan_max int, overlapping bytea)
+                              of_user bytea, keys uuid[], most int, scan_max int, overlapping bytea,
+                              ignores_case bool)
 RETURNS SETOF session_summary LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off
 SET enable_hashjoin = off SET enable_mergejoin = off AS $$
 DECLARE
@@ -194,7 +203,7 @@ BEGIN
     IF pattern IS NOT NULL THEN
       keys := ARRAY(SELECT x.key FROM subscription x WHERE x.queue = s.queue AND encode(x.filter, 'escape') ~ pattern);
     END IF;
-    IF position(part IN s.client_id) > 0 AND s.node IS NULL AND s.stored AND s.expires > now()
+    IF has_part(s.client_id, part, ignores_case) AND s.node IS NULL AND s.stored AND s.expires > now()
         AND substr(s.client_id, 1, length(prefix)) = prefix
         AND (of_user = '' OR s.user_name = of_user) AND (pattern IS NULL OR keys <> '{}') THEN
       EXIT WHEN listed = most;

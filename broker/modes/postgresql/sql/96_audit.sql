@@ -24,13 +24,13 @@ BEGIN
 END $$;
 
 -- The newest matches. An empty argument matches all.
-CREATE FUNCTION read_audit(of_kind bytea, part bytea, before_id bytea, most int)
+CREATE FUNCTION read_audit(of_kind bytea, part bytea, before_id bytea, most int, ignores_case bool)
 RETURNS SETOF bytea LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off AS $$
 BEGIN
   IF before_id = '' THEN before_id := '~'; END IF;
   RETURN QUERY SELECT e.entry FROM unnest(audit_kinds()) k,
     LATERAL (SELECT a.id, a.entry FROM audit a
-             WHERE a.kind = k AND a.id < before_id AND position(part IN a.searched) > 0
+             WHERE a.kind = k AND a.id < before_id AND has_part(a.searched, part, ignores_case)
              ORDER BY a.id DESC LIMIT most) e
     WHERE of_kind IN ('', k) ORDER BY e.id DESC LIMIT most;
 END $$;
