@@ -5,11 +5,11 @@ import {bans} from './bans.js';
 import {choice, el, fill, table, text} from './dom.js';
 import {time} from './format.js';
 import {client_link} from './links.js';
-import {local_list, paged_list, search_field} from './list.js';
+import {exact_field, local_list, paged_list, search_field} from './list.js';
 import {action_of, effect_of, users} from './users.js';
 
 async function devices(page, place) {
-  const list = paged_list(page, {fields: {prefix: search_field('Client ID begins with'), contains: search_field('Client ID contains')},
+  const list = paged_list(page, {fields: {prefix: exact_field('Client ID begins with'), contains: search_field('Client ID contains')},
     load: (query) => get('/api/v1/devices', query), items: 'devices', empty: 'No device credential matches.',
     columns: ['Device', 'Secret since'], row: (d) => [client_link(d.clientId), time(d.changedMs)]});
   fill(place, el('h2', 'Device credentials'), list.place);
@@ -57,6 +57,7 @@ export const access = (wanted) => async (page) => {
   const [shown, , draw] = allowed.find(([name]) => name === wanted) ?? allowed[0], place = el('section');
   fill(page.place, el('h1', 'Access'), el('nav.tabs', {'aria-label': 'Access'}, allowed.map(([name, title]) =>
     el('a', {href: `#/${name}`, 'aria-current': name === shown ? 'page' : undefined}, title))), place,
-  !may('GET /api/v1/users') && el('p.hint', 'Users and devices need a key with the role admin.'));
+  !may('GET /api/v1/users') ? el('p.hint', 'Users and devices need a key with the role admin.')
+    : !has('catalog') && el('p.hint', 'To manage users here, add access.roles to the configuration file, and reload.'));
   await draw(page, place);
 };

@@ -1,8 +1,8 @@
 // Server certificates of the listeners, and the registry of CAs and device certificates.
 
 import {call, get, has, may, path} from './api.js';
-import {button, choice, el, field, fill, sure, table, text} from './dom.js';
-import {duration, number, time} from './format.js';
+import {button, choice, el, failure, field, fill, say, sure, table, text, value_of} from './dom.js';
+import {count, duration, number, time} from './format.js';
 import {paged_list, search_field} from './list.js';
 
 const day_ms = 86400000, warning_days = 30;
@@ -36,9 +36,9 @@ async function registration_dialog(on_registered) {
     event.preventDefault();
     try {
       await call('POST', '/api/v1/authorities',
-        {name: name.input.value, certificate: ca.input.value, verification: proof.input.value});
+        {name: value_of(name.input), certificate: ca.input.value, verification: proof.input.value});
     } catch (e) {
-      return fill(said, text(e.message));
+      return say(said, text(e.message));
     }
     box.close();
     on_registered();
@@ -57,7 +57,8 @@ function draw_authorities(place, all, change, register) {
     ca.suspended ? change('Resume', ca.name, 'POST', `${here}/resume`)
       : change('Suspend', ca.name, 'POST', `${here}/suspend`, `Suspend the CA ${ca.name}? All its devices are disconnected.`),
     ' ', change('Delete', ca.name, 'DELETE', here,
-      `Delete the CA ${ca.name}? All its devices are disconnected, and their registrations are deleted.`)];
+      `Delete the CA ${ca.name}? All its devices are disconnected, and their registrations are deleted.`,
+      async () => [count((await get(here)).devices ?? 0, 'registered device certificate')])];
   fill(place, el('div.title', el('h2', 'Certificate authorities'), button('Register a CA', register, 'small')), all.length
     ? table('', ['Name', 'Subject', 'Devices', 'Expires', 'State', ''], all.map((ca) => [text(ca.name),
       text(ca.subject), number(ca.devices), expiry(ca.notAfterMs), state(ca.suspended, 'suspended'), actions(ca)]))
@@ -95,9 +96,9 @@ export async function certificates(page) {
   const ca_filter = choice('CA', [], '', {id: 'issuer'}), names = new Map();
   const part = search_field('Subject or serial number contains');
   let is_outdated = true;  // a search reads all certificates, so only a change repeats it
-  const change = (verb, name, method, route, question) => button(verb, async () => {
-    if (question && !await sure(question, verb)) return;
-    await call(method, route).then(() => fill(said), (e) => fill(said, text(`${e.message}. ${e.hint ?? ''}`)));
+  const change = (verb, name, method, route, question, losses) => button(verb, async () => {
+    if (question && !await sure(question, verb, {losses})) return;
+    await call(method, route).then(() => fill(said), (e) => say(said, failure(e)));
     is_outdated = true;
     page.refresh();
   }, 'small', `${verb} ${name}`);

@@ -1,13 +1,15 @@
 // The list of clients, and one client: why did it miss messages?
 
-import {call_if_exists, find, get, has, may, path} from './api.js';
+import {call_if_exists, find, get, has, may, or_refusal, path} from './api.js';
 import {ban_button} from './bans.js';
 import {client_commands, send_button} from './commands.js';
-import {button, el, facts, failure, field, fill, no_response, sure, table, text} from './dom.js';
+import {button, choice, el, facts, failure, fill, no_response, say, sure, table, text} from './dom.js';
 import {bytes, count, duration, number, time} from './format.js';
-import {draw_queue, is_loss, message_search, timeline, why} from './history.js';
-import {client_link} from './links.js';
-import {local_list} from './list.js';
+import {draw_queue, is_loss, last_seen, message_search, timeline, why} from './history.js';
+import {client_link, receiver_link} from './links.js';
+import {exact_field, local_list, search_field} from './list.js';
+import {session_losses} from './losses.js';
+import {back_link, kept_search} from './search.js';
 import {watch} from './trace.js';
 
 // The API lists clients in the order of a hash, so the page sorts what it has loaded.
@@ -16,13 +18,16 @@ const rows_max = 50, batch_max = 1000;
 export const state = (c) => el(c.connected ? 'span.state.good' : 'span.state',
   c.connected ? 'connected' : 'offline');
 
+const at_least = (c, words) => (c.incomplete ? `at least ${words}` : words);
+
 // A node searches for a second at most, so a page of its response may be empty and not the last.
 // After each of them `goes_on` gets the matches so far, and can end the search.
 async function find_clients(query, most, goes_on) {
   const found = {clients: [], notHeard: new Set(), next: ''};
   do {
     const answer = await get('/api/v1/clients',
-      {...query, from: found.next || query.from, max: most - found.clients.length});
+      {...query, from: found.next || query.from, max: most - found.clients.length}).catch(or_refusal);
+    if (answer instanceof Error) return {...found, next: '', error: answer};
     found.clients.push(...answer.clients ?? []);
     (answer.notHeard ?? []).forEach((node) => found.notHeard.add(node));
     found.next = answer.next;
@@ -38,7 +43,7 @@ const columns = [
   ['State', by_number('connected'), state],
   ['Connected since', by_number('connectedAtMs'), (c) => (c.connectedAtMs ? time(c.connectedAtMs) : '')],
   ['Subscriptions', by_number('subscriptions'), (c) => number(c.subscriptions)],
-  ['Queued', by_number('queuedMessages'), (c) => number(c.queuedMessages)],
+  ['Queued', by_number('queuedMessages'), (c) => at_least(c, number(c.queuedMessages))],
   ['User', by_text('userName'), (c) => text(c.userName)],
   ['Address', by_text('address'), (c) => text(c.address)],
   ['Node', by_text('node'), (c) => text(c.node)],
@@ -55,9 +60,11 @@ function draw_list(place, found, view, load_more) {
     fill(th, button(name, show({column, sign: sorted ? -view.sign : 1, first: 0}), 'sort', `Sort by ${name}`));
     if (sorted) th.setAttribute('aria-sort', view.sign > 0 ? 'ascending' : 'descending');
   });
-  fill(place, no_response('Clients', [...found.notHeard]), el('p.hint', all.length
+  const is_partial = found.next || found.error || found.notHeard.size > 0;
+  fill(place, no_response('Clients', [...found.notHeard]), found.error && el('p', 'The search is incomplete: ', failure(found.error)),
+    el('p.hint', all.length
     ? `${number(view.first + 1)}–${number(view.first + rows.length)} of ${count(all.length, 'match', 'matches')}`
-    : 'No client matches', found.next ? ' so far. There may be more; sorting covers only these.' : '.'),
+    : 'No client matches', is_partial ? ' so far. There may be more; sorting covers only these.' : '.'),
   all.length > 0 && list, el('div.buttons',
     view.first > 0 && button('Previous page', show({first: view.first - rows_max})),
     view.first + rows_max < all.length && button('Next page', show({first: view.first + rows_max})),
@@ -65,10 +72,10 @@ function draw_list(place, found, view, load_more) {
 }
 
 export async function clients(page) {
-  const fields = {contains: field('Client ID contains', {type: 'search'}), userName: field('User', {type: 'search'}),
-    address: field('IP address or network', {type: 'search', placeholder: '10.0.0.0/8'})};
-  const connected = el('select', {id: 'connected'}, el('option', {value: ''}, 'all'),
-    el('option', {value: 'true'}, 'connected'), el('option', {value: 'false'}, 'offline'));
+  const fields = {contains: search_field('Client ID contains'), userName: exact_field('User'),
+    address: search_field('IP address or network', {placeholder: '10.0.0.0/8'}),
+    connected: choice('State', [['', 'all'], ['true', 'connected'], ['false', 'offline']], '', {onchange: () => search()})};
+  const searched = kept_search(fields);
   const [total, results] = [el('span.hint'), el('section', {'aria-live': 'polite'})];
   const view = {column: 0, sign: 1, first: 0};
   let latest = 0;
@@ -79,37 +86,44 @@ export async function clients(page) {
       fill(results, el('p.hint', `Searching… ${count(before.length + so_far.length, 'match', 'matches')} so far.`));
       return true;
     };
-    const found = await find_clients(query, batch_max, goes_on).catch((e) => { if (e.status !== 400) throw e; return e; });
+    const found = await find_clients(query, batch_max, goes_on);
     if (mine !== latest) return;
-    if (found instanceof Error) return fill(results, el('p.bad', {role: 'alert'}, 'Invalid search: ', text(found.message)));
+    if (found.error?.status === 400) return fill(results, el('p.bad', {role: 'alert'}, 'Invalid search: ', text(found.error.message)));
     found.clients = before.concat(found.clients);
     draw_list(results, found, Object.assign(view, {first: 0}), () => load({...query, from: found.next}, found.clients));
   };
-  const search = () => load({connected: connected.value,
-    ...Object.fromEntries(Object.entries(fields).map(([name, f]) => [name, f.input.value]))});
+  const search = () => load(searched());
   const submit = (event) => { event.preventDefault(); search(); };
   fill(page.place, el('div.title', el('h1', 'Clients'), total), el('form.fields', {onsubmit: submit, role: 'search'},
-    Object.values(fields).map((f) => f.parts), el('div', el('label', {for: 'connected'}, 'State'), connected),
-    el('button.first', 'Search')), results, has('history') && message_search());
-  connected.addEventListener('change', search);
+    Object.values(fields).map((f) => f.parts), el('button.first', 'Search')), results, has('history') && message_search());
   await Promise.all([search(), page.keep_fresh(async () => {
     const node = await get('/api/v1/node', {cluster: true}), all = node.cluster ?? node;
-    fill(total, `Total: ${count(all.sessions ?? 0, 'session')}, ${count(all.connections ?? 0, 'connection')}`);
+    fill(total, `Total: ${all.notHeard?.length ? 'at least ' : ''}${count(all.sessions ?? 0, 'session')}, ${count(all.connections ?? 0, 'connection')}`);
   })]);
 }
 
-function verdict(c, past) {
+const is_shared = (f) => f.filter.startsWith('$share/');
+
+// Only the database keeps the count of a session's drops. Otherwise it is in the memory of one node.
+const counted = (node) => (node.database ? 'in this session' : has('cluster')
+  ? 'since this session moved to its node or that node started'
+  : `in this session since the node started, ${duration(Math.ceil(node.uptimeS))} ago`);
+
+function verdict(c, past, node) {
   if (c.dropped > 0) {
-    return el('p.verdict.bad', `${count(c.dropped, 'message')} dropped. `, c.lastDropReason
+    return el('p.verdict.bad', `${at_least(c, count(c.dropped, 'message'))} dropped ${counted(node)}. `, c.lastDropReason
       ? ['Last: ', text(why(c.lastDropReason)), `, ${time(c.lastDropAtMs)}.`] : 'The events below give the reason.');
   }
-  if (!c.connected && c.queuedMessages > 0)
-    return el('p.verdict', `Offline, with ${count(c.queuedMessages, 'queued message')}.`);
-  if (!c.connected) return el('p.verdict', 'Offline, with no queued messages.');
   if (c.slow) return el('p.verdict.bad', 'Connected, but consuming its messages too slowly.');
-  if (past.events.some(is_loss)) return el('p.verdict', 'Connected. The events below show earlier losses.');
-  return el('p.verdict.good', 'Connected. No messages were dropped.');
+  if (c.incomplete) return el('p.verdict', 'Its queue and its drops are unknown, because the database did not respond.');
+  const now = c.connected ? 'Connected.' : `Offline, with ${count(c.queuedMessages + c.inFlight, 'queued message')}.`;
+  if (past.events.some(is_loss)) return el('p.verdict', `${now} The events below show earlier losses.`);
+  return el(c.connected ? 'p.verdict.good' : 'p.verdict', `${now} No messages were dropped ${counted(node)}.`);
 }
+
+const no_session = (past) => el('p.verdict', past.notHeard.some((name) => !name.startsWith('(history'))
+  ? 'No session of this client was found, but not every node has responded.'
+  : 'This client has no session, so no messages are queued for it. A clean session, or one without an expiry, ends with its connection.');
 
 function draw_client(place, c) {
   fill(place, el('h2', 'Session'), facts([
@@ -118,10 +132,10 @@ function draw_client(place, c) {
     ['Listener', c.listener && text(c.listener)],
     ['Node', c.node && text(c.node)],
     ['Connected since', c.connectedAtMs ? time(c.connectedAtMs) : ''],
-    ['MQTT version', c.version],
+    ['MQTT version', c.version || 'unknown until it connects'],
     ['Keep-alive', c.connected ? duration(c.keepAliveS) : ''],
     ['Session expiry', c.sessionExpiryS ? `${duration(c.sessionExpiryS)} after disconnecting` : 'on disconnect'],
-    ['Queued', `${count(c.queuedMessages ?? 0, 'message')}, ${bytes(c.queuedBytes)}`],
+    ['Queued', at_least(c, `${count(c.queuedMessages ?? 0, 'message')}, ${bytes(c.queuedBytes)}`)],
     ['In flight', number(c.inFlight)],
     ['Send buffer', bytes(c.unsentBytes)],
   ]));
@@ -132,34 +146,39 @@ export async function client(page, id) {
   const [said_of, now, events, commands, queue, trace] = Array.from({length: 6}, () => el('section'));
   const load_events = timeline(page, events, `${here}/events`, true);
   const said = el('p', {role: 'status'});
-  const done = (words) => { if (words) fill(said, words); page.refresh(); };
+  const done = (words) => { if (words) say(said, words); page.refresh(); };
   const load_commands = client_commands(commands, `${here}/commands`, done);
-  const act = (name, question, action) => button(name, async () => {
-    if (await sure(question, name)) done(await action().catch(failure));
+  const act = (name, question, ends_session, action) => button(name, async () => {
+    const losses = async () => {
+      const c = await find(here);
+      return c && ends_session(c) ? (await session_losses([c])).lines : [];
+    };
+    if (await sure(question, name, {losses})) done(await action().catch(failure));
   });
   const filters = local_list({label: 'Topic filter contains', words: (f) => f.filter, columns: ['Topic filter', 'QoS'],
-    row: (f) => [text(f.filter), f.qos], empty: 'None. The client receives only point-to-point messages.'});
+    row: (f) => [is_shared(f) ? receiver_link(f.filter, true) : text(f.filter), f.qos], empty: 'None. The client receives only point-to-point messages.'});
   const subscriptions = el('section', {hidden: true}, el('h2', 'Subscriptions'), filters.place);
   const of_session = [
-    may('DELETE /api/v1/clients/{id}') && act('Disconnect', `Disconnect ${id}? It can reconnect.`,
+    may('DELETE /api/v1/clients/{id}') && act('Disconnect', `Disconnect ${id}? It can reconnect.`, (c) => !c.sessionExpiryS,
       async () => ((await call_if_exists('DELETE', here))?.count ? 'Disconnected.' : 'The client was not connected.')),
-    may('DELETE /api/v1/clients/{id}/session') && act('Delete session',
-      `Delete the session of ${id}, with its subscriptions and queued messages?`,
-      () => call_if_exists('DELETE', `${here}/session`).then(() => 'Session deleted.'))].filter(Boolean);
-  fill(page.place, el('p.back', el('a', {href: '#/clients'}, 'Clients')),
+    may('DELETE /api/v1/clients/{id}/session') && act('Delete session', `Delete the session of ${id}?`, () => true,
+      async () => (await call_if_exists('DELETE', `${here}/session`) ? 'Session deleted.' : 'The client had no session.'))].filter(Boolean);
+  fill(page.place, back_link('Clients', 'clients'),
     el('div.title', el('h1', text(id)), el('div.buttons', send_button(id, done), of_session,
       ban_button('Ban client', 'clientId', id, done))),
     said, said_of, may('POST /api/v1/traces') && trace, commands, events, queue, now, subscriptions);
   if (trace.isConnected) watch(page, trace, id);
   await page.keep_fresh(async () => {
-    const [found, past] = await Promise.all([find(here), load_events(), load_commands()]);
-    fill(said_of, found ? verdict(found, past) : el('p.verdict', 'This client has no session, so no messages ',
-      'are queued for it. A clean session, or one without an expiry, ends with its connection.'),
-    !found?.connected && past.lastSeenMs && el('p', `Last seen: ${time(past.lastSeenMs)}`));
+    const commands_loaded = load_commands();  // which can take long in an outage
+    const [found, past, node] = await Promise.all([find(here), load_events(), get('/api/v1/node')]);
+    fill(said_of, found ? verdict(found, past, node) : no_session(past),
+      found?.filters.some(is_shared) && el('p', 'More messages may wait in its shared subscriptions, which are linked below.'),
+      !found?.connected && past.lastSeenMs && await last_seen(`${here}/events`, past.lastSeenMs));
     for (const part of [...of_session, subscriptions]) part.hidden = !found;
     filters.show(found?.filters);
     if (found) draw_client(now, found);
     else fill(now);
-    draw_queue(queue, found?.queuedMessages + found?.inFlight > 0 && await find(`${here}/queue`, {max: 20}));
+    draw_queue(queue, found?.queuedMessages + found?.inFlight > 0 && await find(`${here}/queue`, {max: 20}).catch(or_refusal));
+    await commands_loaded;
   });
 }

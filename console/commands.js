@@ -1,17 +1,18 @@
 // Commands: the list across clients, those of one client, sending and cancelling.
 
 import {call, get, has, may, path, Refusal} from './api.js';
-import {button, choice, el, failure, field, fill, form_dialog, labeled, sure, table, text} from './dom.js';
+import {button, choice, el, failure, field, fill, form_dialog, labeled, say, sure, table, text} from './dom.js';
 import {number, time} from './format.js';
 import {outcome, why} from './history.js';
 import {client_link, message_link} from './links.js';
-import {paged_list, search_field} from './list.js';
+import {exact_field, paged_list} from './list.js';
 import {message_dialog} from './payload.js';
 
 const commands_max = 10, command_pages_max = 10, follow_ms = 1000;
 const states = ['queued', 'sent', 'awaiting_reply', 'acknowledged', 'replied', 'rejected', 'unconfirmed', 'expired',
   'cancelled', 'replaced', 'dropped'];
 
+const command_route = '/api/v1/clients/{id}/commands/{commandId}';
 const available = () => has('commands') && may('GET /api/v1/commands');
 const path_of = (c) => path`/api/v1/clients/${c.clientId}/commands/${c.commandId}`;
 const state_of = (c) => [outcome(c.state), c.reason && [': ', text(why(c.reason))]];
@@ -20,10 +21,7 @@ const name_of = (c) => ['Command ', text(c.commandId), ' for ', client_link(c.cl
 // crypto.randomUUID() needs HTTPS.
 const random_id = () => Array.from(crypto.getRandomValues(new Uint8Array(8)), (b) => b.toString(16).padStart(2, '0')).join('');
 
-function progress_of(c) {
-  const spaces = c.state === 'dropped' && c.clientId !== c.clientId.trim() && ' The client ID begins or ends with a space.';
-  return [name_of(c), c.final ? ' has ended. ' : ' is submitted. ', state_of(c), '.', spaces];
-}
+const progress_of = (c) => [name_of(c), c.final ? ' has ended. ' : ' is submitted. ', state_of(c), '.'];
 
 // Reports each change of the command, until it ends or the page shows something else. A long poll
 // would report only the final state.
@@ -68,7 +66,8 @@ function send_dialog(client_id, done) {
 }
 
 // Here and below, `done` gets a sentence about the result, or nothing if it should only refresh.
-export const send_button = (client_id, done) => available() && button('Send command', () => send_dialog(client_id, done));
+export const send_button = (client_id, done) => available() && may(`PUT ${command_route}`)
+  && button('Send command', () => send_dialog(client_id, done));
 
 async function cancel(c) {
   const now = await call('DELETE', path_of(c));
@@ -82,8 +81,8 @@ function action(c, done) {
     return button('Show reply', () => message_dialog(reply, [['Reply to', c.commandId], ['Content type', c.reply.contentType],
       ['Truncated', c.reply.truncated ? 'yes' : '']]), 'small', `Show reply to ${which}`);
   }
-  return ['queued', 'sent'].includes(c.state) && button('Cancel', async () => {
-    if (await sure(`Cancel the command ${which}?`, 'Cancel command', 'Keep it')) done(await cancel(c).catch(failure));
+  return ['queued', 'sent'].includes(c.state) && may(`DELETE ${command_route}`) && button('Cancel', async () => {
+    if (await sure(`Cancel the command ${which}?`, 'Cancel command', {decline: 'Keep it'})) done(await cancel(c).catch(failure));
   }, 'small', `Cancel ${which}`);
 }
 
@@ -95,14 +94,14 @@ export async function commands(page) {
   if (!has('commands'))
     return fill(page.place, el('h1', 'Commands'), el('p.hint', 'Commands are disabled. Set commands.enabled: true, and restart the node.'));
   const said = el('p', {role: 'status'});
-  const done = (words) => { if (words) fill(said, words); list.reload(); };
-  const fields = {commandId: search_field('Command ID'),
+  const done = (words) => { if (words) say(said, words); list.reload(); };
+  const fields = {commandId: exact_field('Command ID'),
     state: choice('State', [['', 'all'], ['open', 'all open states'], ...states.map((s) => [s, why(s)])])};
   const list = paged_list(page, {fields, items: 'commands', empty: 'No command matches.',
     load: ({state, ...query}) => get('/api/v1/commands', {...query, ...(state === 'open' ? {open: true} : {state})}),
     columns: ['Client ID', ...columns], row: (c) => [client_link(c.clientId), ...row(c, done)]});
   fill(page.place, el('div.title', el('h1', 'Commands'), send_button('', done)), said, list.place);
-  await list.search();
+  await page.keep_fresh(list.refresh);
 }
 
 // Returns the function that loads and draws the open commands and the latest final ones.

@@ -87,28 +87,64 @@ export function choice(label, all, chosen, more = {}) {
   return labeled(label, select);
 }
 
-export const values = (fields) => Object.fromEntries(Object.entries(fields)
-  .map(([name, {input}]) => [name, input.type === 'checkbox' ? input.checked : input.value]));
+// Drops the spaces around what was typed or pasted, except in passwords and payloads.
+export function value_of(input) {
+  if (input.type === 'checkbox') return input.checked;
+  const is_exact = input.matches('select, textarea, [type=password], [data-exact]') || input.value === input.defaultValue;
+  return is_exact ? input.value : input.value.trim();
+}
+
+export const values = (fields) => Object.fromEntries(Object.entries(fields).map(([name, {input}]) => [name, value_of(input)]));
+
+// For the result of an action, whose button may be far from this place.
+export function say(place, ...parts) {
+  fill(place, parts);
+  place.scrollIntoView({block: 'nearest'});
+}
 
 export const failure = (e) => el('span.bad', text(`${e.message}. ${e.hint ?? ''}`));
 
 export function no_response(what, sources = []) {
-  const nodes = sources.filter((name) => name !== '(history limit)');
+  const nodes = sources.filter((name) => name !== '(history limit)').map((name) => name.replace(/^\((.*)\)$/, 'the $1'));
   const causes = [nodes.length > 0 && `no response from ${nodes.join(', ')}`,
     nodes.length < sources.length && 'the history reached a limit'].filter(Boolean);
   return causes.length > 0 && el('p.bad', `${what} may be missing: `, text(causes.join(', and ')), '.');
 }
 
-// `label`: for people who do not see what stands beside the button.
-export const button = (name, action, kind = '', label = undefined) =>
-  el(`button${kind && '.' + kind}`, {type: 'button', onclick: action, 'aria-label': label}, name);
+const busy_buttons = new WeakSet();
 
-// Asks before something is gone. True when the person wants it.
-export function sure(question, act, decline = 'Cancel') {
+// It ignores clicks while its action runs. `label`: for people who do not see what stands beside it.
+export function button(name, action, kind = '', label = undefined) {
+  const onclick = async (event) => {
+    const self = event.currentTarget;
+    if (busy_buttons.has(self)) return;
+    busy_buttons.add(self);
+    try {
+      await action(event);
+    } finally {
+      busy_buttons.delete(self);
+    }
+  };
+  return el(`button${kind && '.' + kind}`, {type: 'button', onclick, 'aria-label': label}, name);
+}
+
+export const is_repeated_click = (event) => event.detail > 1;
+
+// Asks before something is gone. True when the person wants it. `losses` loads the lines that say
+// what is deleted, and nobody can confirm before it has ended.
+export function sure(question, act, {decline = 'Cancel', losses} = {}) {
   return new Promise((done) => {
-    const end = (yes) => () => { box.close(); box.remove(); done(yes); };
-    const box = el('dialog', {oncancel: end(false), 'aria-label': question}, el('p', text(question)),
-      el('div.buttons.end', button(decline, end(false)), button(act, end(true), 'danger')));
+    const end = (yes) => { box.close(); box.remove(); done(yes); };
+    const confirm = button(act, (event) => { if (!is_repeated_click(event)) end(true); }, 'danger');
+    const details = el('div.losses', {role: 'status'}, losses && 'Counting…');
+    const box = el('dialog', {oncancel: () => end(false), 'aria-label': question}, el('p', text(question)), details,
+      el('div.buttons.end', button(decline, () => end(false)), confirm));
+    const list = (lines) => lines.length > 0 && ['This deletes:', el('ul', lines.filter(Boolean).map((line) => el('li', text(line))))];
+    confirm.disabled = Boolean(losses);
+    losses?.().then(list, (e) => ['What this deletes is unknown: ', failure(e)]).then((parts) => {
+      fill(details, parts);
+      confirm.disabled = false;
+    });
     document.body.append(box);
     box.showModal();
   });
@@ -121,7 +157,7 @@ export function form_dialog(title, hint, fields, verb, action, {wide = false} = 
     event.preventDefault();
     confirm.disabled = true;
     fill(said, 'Waiting for the node. Closing this dialog does not cancel the request.');
-    await action(values(fields)).then(() => box.close(), (e) => fill(said, failure(e)));
+    await action(values(fields)).then(() => box.close(), (e) => say(said, failure(e)));
     confirm.disabled = false;
   };
   const inputs = Object.values(fields).map((f) => f.parts);

@@ -7,7 +7,7 @@ const day = new Intl.DateTimeFormat('en-GB', {dateStyle: 'medium', timeStyle: 'm
 
 export const number = (n = 0) => (n >= 1e6 ? short : whole).format(n);
 export const count = (n, one, many = one + 's') => `${number(n)} ${n === 1 ? one : many}`;
-export const rate = (n = 0) => `${n > 0 && n < 10 ? n.toFixed(1) : number(n)}/s`;
+export const rate = (n) => (n === undefined ? '–' : `${n > 0 && n < 10 ? n.toFixed(1) : number(n)}/s`);
 export const cpu = (cores = 0) => `${number(cores * 100)} %`;  // of one core
 
 export function bytes(n = 0) {

@@ -1,15 +1,16 @@
 // The timelines of a client and of a message, and a client's queue.
 
 import {get, has, path} from './api.js';
-import {button, el, field, fill, no_response, table, text} from './dom.js';
+import {button, el, failure, field, fill, no_response, table, text} from './dom.js';
 import {bytes, count, number, time} from './format.js';
 import {client_link, message_link, message_path} from './links.js';
+import {back_link} from './search.js';
 
 const events_max = 50;
 
-export const why = (reason) => (reason === 'success' ? '' : (reason ?? '').replaceAll('_', ' '));
+export const why = (reason) => (reason === 'success' ? '' : (reason ?? '').replace(/^\w+$/, (code) => code.replaceAll('_', ' ')));
 const title = (name) => why(name).replace(/^./, (first) => first.toUpperCase());
-export const is_loss = (e) => /drop|expired|unconfirmed|rejected/.test(e.what);
+export const is_loss = (e) => /drop|expired|unconfirmed|rejected|invalid/.test(e.what);
 export const outcome = (what, label = title(what)) => el(is_loss({what}) || what === 'refused' ? 'span.bad' : 'span', label);
 
 const explained = new Map([['backend', 'by a backend'], ['client', 'by the client'], ['command', 'as a command'],
@@ -48,9 +49,17 @@ export function timeline(page, place, route, of_client) {
   };
 }
 
+// A crash records no disconnect, so the last event of an offline client may be its connect.
+export async function last_seen(route, at_ms) {
+  const {events} = await get(route, {sinceMs: at_ms});
+  const has_ended = events.findLast((e) => e.what === 'connected' || e.what === 'disconnected')?.what === 'disconnected';
+  return el('p', has_ended ? `Last seen: ${time(at_ms)}, at its last recorded disconnect.`
+    : `Last seen: unknown. It connected at ${time(at_ms)}, and the end of that connection is not recorded, as after a crash of its node.`);
+}
+
 export async function message(page, id) {
   const events = el('section');
-  fill(page.place, el('p.back', el('a', {href: '#/clients'}, 'Clients')), el('h1', 'Message ', text(id)), events);
+  fill(page.place, back_link('Clients', 'clients'), el('h1', 'Message ', text(id)), events);
   await page.keep_fresh(timeline(page, events, path`/api/v1/messages/${id}/events`, false));
 }
 
@@ -62,6 +71,7 @@ export function message_search() {
 
 export function draw_queue(place, queue) {
   if (!queue) return fill(place);
+  if (queue instanceof Error) return fill(place, el('h2', 'Queue'), el('p', failure(queue)));
   const more = queue.total - queue.messages.length;
   fill(place, el('h2', 'Queue'), table('', ['State', 'Topic', 'QoS', 'Payload', 'Expires', 'Message'],
     queue.messages.map((m) => [m.inFlight ? 'In flight' : 'Queued', text(m.topic), m.qos, bytes(m.payloadBytes),

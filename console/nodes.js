@@ -1,7 +1,7 @@
 // The nodes with their load, and the actions on them.
 
 import {call, may, path} from './api.js';
-import {button, el, failure, fill, sure, table, text} from './dom.js';
+import {button, el, failure, fill, say, sure, table, text} from './dom.js';
 import {bytes, count, cpu, duration, number, rate, time} from './format.js';
 
 // A node `n` has the fields of ClusterNode, and `load` if it has responded.
@@ -42,15 +42,17 @@ export function node_table(page) {
   };
   const act = (verb, {name}, action, question) => button(verb, async () => {
     if (question && !await sure(question, verb)) return;
-    fill(said, await action(name).then(text, failure));
+    say(said, await action(name).then(text, failure));
     page.refresh();
   }, 'small', `${verb} ${name}`);
   const action = (n) => {
     if (n.standing === 'dead')
-      return act('Remove', n, remove, `Remove the dead node ${n.name}? Messages that wait for it are discarded.`);
+      return act('Remove', n, remove, `Remove the dead node ${n.name}? The messages that wait for it are discarded: `
+        + `${n.link ? number(n.link.backlogMessages) : 'an unknown number'} on this node, and those on the other nodes.`);
     if (n.standing !== 'alive') return null;
     return is_draining(n) ? act('Check', n, check)
-      : act('Drain', n, drain, `Drain ${n.name}? Its clients must reconnect to other nodes, and it accepts none until it restarts.`);
+      : act('Drain', n, drain, `Drain ${n.name}? Its clients must reconnect to other nodes, and it accepts none until it restarts. `
+        + 'A session that ends with its connection loses its messages.');
   };
   const columns = ['Node', 'State', 'Connections', 'In', 'Out', 'CPU', 'Memory', 'Version', 'Uptime'];
 

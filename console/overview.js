@@ -3,7 +3,7 @@
 import {get, has} from './api.js';
 import {charts} from './chart.js';
 import {el, facts, fill, no_response, table, text} from './dom.js';
-import {bytes, count, duration, number, rate} from './format.js';
+import {bytes, count, duration, number, rate, time} from './format.js';
 import {receiver_link} from './links.js';
 import {node_table} from './nodes.js';
 import {accumulates, queue_link} from './queues.js';
@@ -71,6 +71,7 @@ function draw_database(place, d) {
     ['Offline sessions', counted ? number(d.offlineSessions) : ''],
     ['Queued messages', counted ? number(d.queuedMessages) : ''],
     ['Delayed messages', counted ? number(d.delayedMessages) : ''],
+    ['Counted at', counted ? time(d.countedMs) : ''],
     ['Size of messages', bytes(d.queuedBytes) + (d.bytesMax ? ` of ${bytes(d.bytesMax)}` : '')],
   ])]);
 }

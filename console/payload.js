@@ -55,9 +55,19 @@ export function payload_view(message) {
   return place;
 }
 
+// The fields of the API's messages, for a payload that came as bytes.
+export function as_message(payload) {
+  const data = payload.subarray(0, shown_bytes_max), size = payload.length;
+  try {  // `stream` allows a character that is cut off
+    return {bytes: size, body: new TextDecoder('utf-8', {fatal: true, ignoreBOM: true}).decode(data, {stream: data.length < size})};
+  } catch {
+    return {bytes: size, bodyBase64: btoa(Array.from(data, (b) => String.fromCharCode(b)).join(''))};
+  }
+}
+
 const is_hidden = (m) => m.body === undefined && m.bodyBase64 === undefined;
 export const preview = (m) => (m.body === undefined ? el('span.hint', is_hidden(m) ? 'hidden' : 'binary')
-  : text(m.body.slice(0, preview_length_max)));
+  : text(m.body.length > preview_length_max ? `${m.body.slice(0, preview_length_max)}…` : m.body));
 
 export function dialog(label, ...content) {
   const box = el('dialog.wide', {onclose: () => box.remove(), 'aria-label': label},

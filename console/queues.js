@@ -1,10 +1,11 @@
 // The embedded queues: their consumer groups, and their messages, which browsing does not consume.
 
 import {call, find, get, has, may, path} from './api.js';
-import {button, el, facts, fill, sure, table, text} from './dom.js';
+import {button, el, facts, failure, fill, say, sure, table, text} from './dom.js';
 import {bytes, count, duration, number, time} from './format.js';
 import {local_list} from './list.js';
 import {message_dialog, preview} from './payload.js';
+import {back_link} from './search.js';
 
 const rows_max = 50, route = '/api/v1/queues/{topic}';
 
@@ -25,7 +26,7 @@ export function queue_list() {
 }
 
 function draw_queue(place, q, remove_group) {
-  fill(place, facts([['Messages', number(q.messages)], ['Size', bytes(q.bytes)], ['Expired unread', number(q.expired)],
+  fill(place, facts([['Messages', number(q.messages)], ['Size', bytes(q.bytes)], ['Expired unread since the node started', number(q.expired)],
     ['Consumer groups', q.groups?.length || no_consumer(q)]]),
   q.groups?.length > 0 && table('', ['Consumer group', 'Lag', 'In flight', 'Last poll', ''], q.groups.map((g) => [
     text(g.group), number(g.lag), number(g.delivered), `${duration(Math.round(g.idleS))} ago`,
@@ -62,19 +63,21 @@ export async function queue(page, name) {
     if (q && found) draw_messages(messages, found.messages ?? [], at, q.messages, go_to);
     else fill(messages);
   };
-  const remove = async (verb, question, where, done) => {
-    if (!await sure(question, verb)) return;
-    await call('DELETE', where).then((r) => fill(said, done(r.count ?? 0)),
-      (e) => fill(said, text(`${e.message}. ${e.hint ?? ''}`)));
+  const remove = async (verb, question, lines, where, done) => {
+    if (!await sure(question, verb, {losses: () => load().then((q) => (q ? lines(q) : []))})) return;
+    say(said, await call('DELETE', where).then((r) => done(r.count ?? 0), failure));
     await Promise.all([page.refresh(), go_to([0])]);
   };
+  const content = (q) => [[count(q.messages, 'message'),
+    ...q.groups.map((g) => `${number(g.lag)} of them not acknowledged by ${g.group}`)].join(', ')];
+  const positions = (groups) => groups.map((g) => `the position of the consumer group ${g.group}, which is ${count(g.lag, 'message')} behind`);
   const purge = () => remove('Purge', `Delete all messages of ${name}, even unread ones? Its consumer groups stay.`,
-    `${here}/messages`, (n) => `${count(n, 'message')} deleted.`);
-  const remove_queue = () => remove('Delete', `Delete ${name} with its messages and consumer groups? `
-    + 'A rule or consumer that still uses it creates it again.', here, () => 'Queue deleted.');
-  const remove_group = (group) => remove('Remove', `Remove the consumer group ${group}? It loses its position.`,
-    here + path`/groups/${group}`, () => 'Consumer group removed.');
-  fill(page.place, el('p.back', el('a', {href: '#/rules'}, 'Rules and queues')), el('div.title', el('h1', 'Queue ', text(name)),
+    content, `${here}/messages`, (n) => `${count(n, 'message')} deleted.`);
+  const remove_queue = () => remove('Delete', `Delete the queue ${name}? A rule or consumer that still uses it creates it again.`,
+    (q) => [...content(q), ...positions(q.groups)], here, () => 'Queue deleted.');
+  const remove_group = (group) => remove('Remove', `Remove the consumer group ${group}?`,
+    (q) => positions(q.groups.filter((g) => g.group === group)), here + path`/groups/${group}`, () => 'Consumer group removed.');
+  fill(page.place, back_link('Rules and queues', 'rules'), el('div.title', el('h1', 'Queue ', text(name)),
     actions), said, now, messages);
   await Promise.all([go_to([0]), page.keep_fresh(async () => {
     const q = await load();

@@ -1,6 +1,6 @@
 // The fields of a rule. Which of them it has depends on its type and on the kind of its connector.
 
-import {choice, el, field, fill, labeled, options} from './dom.js';
+import {choice, el, field, fill, labeled, options, value_of} from './dom.js';
 
 const types = {outbound: 'outbound: MQTT to the backend', inbound: 'inbound: backend to MQTT', status: 'status: connects and disconnects'};
 const unsupported = {webhook: 'inbound', mqtt: 'status'};
@@ -37,12 +37,16 @@ function keys_of(stored) {
 function write(input, value = '') {
   if (input.type === 'checkbox') input.checked = value === true;
   else input.value = [value].flat().join('\n');
+  if (input.type.startsWith('text')) input.defaultValue = input.value;
   if (input.selectedIndex < 0) input.selectedIndex = 0;  // the default, by its name
 }
 
-const read = ({key, input}) => (input.type === 'checkbox' ? input.checked
-  : key === 'condition' ? input.value.trim()
-  : input.type === 'textarea' ? input.value.split('\n').filter(Boolean) : input.value);
+function read({key, input}) {
+  if (input.type !== 'textarea') return value_of(input);
+  if (key === 'condition') return input.value.trim();
+  const before = input.defaultValue.split('\n');
+  return input.value.split('\n').map((line) => (before.includes(line) ? line : line.trim())).filter(Boolean);
+}
 
 // `stored` is empty for a new rule. `rule()` throws a SyntaxError if the other keys are not JSON.
 export function rule_form(connectors, stored) {

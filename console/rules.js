@@ -1,14 +1,13 @@
 // Rules and queues, and the messages that a rule could not deliver.
 
 import {call, find, get, has, may, path} from './api.js';
-import {button, el, facts, fill, sure, table, text} from './dom.js';
+import {button, el, facts, failure, fill, say, sure, text} from './dom.js';
 import {count, duration, number, rate, time} from './format.js';
-import {local_list} from './list.js';
+import {local_list, paged_list, search_field} from './list.js';
 import {message_dialog, preview} from './payload.js';
 import {queue_link, queue_list} from './queues.js';
 import {may_edit, no_such_rule, test_connector} from './rule_editor.js';
-
-const letters_first = 50, letters_max = 1000;
+import {back_link} from './search.js';
 
 export const rule_link = (id) => el('a', {href: `#/rules/${encodeURIComponent(id)}`}, text(id));
 export const is_failing = (r) => !['running', 'paused', 'standby'].includes(r.state);
@@ -55,25 +54,30 @@ function draw_rule(place, r, known) {
       ['Lag', number(r.lag) + (r.backlog ? `, ${number(r.backlog)} in the backend` : '')
         + (r.lag || r.oldestMs ? `, the oldest for ${duration(r.oldestMs / 1000)}` : '')],
       ['Expired', number(r.expired)], ['Dropped', r.dropped ? number(r.dropped) : ''],
-      ['Dead letters', dead(r.deadLettersKept)], ['Last error', persists ? '' : error]]));
+      ['Dead letters', dead(r.deadLettersKept)], ['Last error', persists ? '' : error]]),
+    el('p.hint', 'A node counts accepted, delivered, filtered, expired and dropped messages since it started.'));
 }
 
-function letter_table(all, inbound) {
-  const columns = inbound ? ['Source', 'Message ID'] : ['Topic', 'Client ID'];
-  const view = (d) => message_dialog(d, [['Time', time(d.timeMs)], ['Reason', d.reason], [columns[0], d.topic],
-    [columns[1], d.clientId]]);
-  return table('', ['Time', 'Reason', ...columns, 'Payload', ''], all.map((d, i) => [time(d.timeMs), text(d.reason),
-    text(d.topic), text(d.clientId), preview(d), button('View', () => view(d), 'small', `View dead letter ${i + 1}`)]));
+// This route always ignores the case.
+function letter_list(page, route) {
+  const names = ['Time', 'Reason', 'Topic or queue', 'Client or message ID'];
+  const cells = (d) => [time(d.timeMs), d.reason, d.topic, d.clientId];
+  const view = (d) => message_dialog(d, cells(d).map((value, i) => [names[i], value]));
+  return paged_list(page, {fields: {contains: search_field('Dead letter contains')},
+    load: async (query) => await find(route, {...query, ignoreCase: undefined}) ?? {},
+    items: 'deadLetters', columns: [...names, 'Payload', ''], empty: 'No dead letter matches.',
+    row: (d, i) => [...cells(d).map(text), preview(d), button('View', () => view(d), 'small', `View dead letter ${i + 1}`)]});
 }
 
 export async function rule(page, id) {
   const here = path`/api/v1/rules/${id}`, letters_route = '/api/v1/rules/{id}/dead-letters';
-  const [now, letters, said] = [el('section'), el('section'), el('p', {role: 'status'})];
+  const [now, about_letters, said] = [el('section'), el('div'), el('p', {role: 'status'})];
+  const list = letter_list(page, `${here}/dead-letters`);
+  const letters = el('section', {hidden: true}, el('h2', 'Dead letters'), about_letters, list.place);
   const act = (send, done) => async () => {
     fill(said, 'Working…');
-    await send().then((n) => fill(said, `${count(n, 'message')} ${done}.`),
-      (e) => fill(said, text(`${e.message}. ${e.hint ?? ''}`)));
-    page.refresh();
+    say(said, await send().then((n) => `${count(n, 'message')} ${done}.`, failure));
+    await Promise.all([list.reload(), page.refresh()]);
   };
   // Only as many as there are now: those that fail again come back to the list.
   const retry = act(async () => {
@@ -86,43 +90,41 @@ export async function rule(page, id) {
   }, 'retried');
   const remove = act(async () => (await call('DELETE', `${here}/dead-letters`)).count, 'deleted');
   const ask_and_remove = async () => {
-    if (await sure(`Delete all dead letters of ${id}?`, 'Delete')) await remove();
+    if (await sure(`Delete all dead letters of ${id}?`, 'Delete',
+      {losses: async () => [count((await get(here)).deadLettersKept, 'dead letter')]})) await remove();
   };
   const remove_rule = async () => {
-    if (!await sure(`Remove the rule ${id} from all nodes? Its spool is still delivered.`, 'Remove')) return;
-    await call('DELETE', here);
-    location.hash = '#/rules';
+    const losses = async () => {
+      const r = await get(here, {cluster: true});
+      return [`only its definition. It still delivers ${count(r.lag, 'waiting message')}, `
+        + `and keeps ${count(r.deadLettersKept, 'dead letter')} on this page.`];
+    };
+    if (!await sure(`Remove the rule ${id} from all nodes?`, 'Remove', {losses})) return;
+    await call('DELETE', here).then(() => { location.hash = '#/rules'; }, (e) => say(said, failure(e)));
   };
   const switches = el('div.buttons');
-  let max = letters_first;
-  const show_more = () => { max = Math.min(max * 4, letters_max); page.refresh(); };
   const switch_to = (name) => button(name, async () => {
-    await call('POST', `${here}/${name.toLowerCase()}`).catch((e) => fill(said, text(e.message)));
+    await call('POST', `${here}/${name.toLowerCase()}`).catch((e) => say(said, failure(e)));
     page.refresh();
   });
-  fill(page.place, el('p.back', el('a', {href: '#/rules'}, 'Rules and queues')), el('h1', text(id)), now,
+  fill(page.place, back_link('Rules and queues', 'rules'), el('h1', text(id)), now,
     switches, said, letters);
   await page.keep_fresh(async () => {
-    const [known, own, kept] = await Promise.all([load_rules(), has('cluster') && find(here),
-      find(`${here}/dead-letters`, {max})]);
-    const r = known.rules?.find((one) => one.id === id), all = kept?.deadLetters ?? [];
+    const [known, own] = await Promise.all([load_rules(), has('cluster') && find(here)]);
+    const r = known.rules?.find((one) => one.id === id);
     fill(switches, r?.source === 'api' && may('POST /api/v1/rules/{id}/pause')
       && [switch_to(r.state === 'paused' ? 'Resume' : 'Pause'),
         button('Edit', () => { location.hash = `#/edit-rule/${encodeURIComponent(id)}`; }),
         button('Remove rule', remove_rule)],
     r?.connector && may('POST /api/v1/connectors/{name}/test') && button('Test connector', () => test_connector(said, r.connector)));
-    if (!r) {
-      fill(letters);
-      return fill(now, no_such_rule());
-    }
+    letters.hidden = !r;
+    if (!r) return fill(now, missing_nodes(known), no_such_rule());
     draw_rule(now, r, known);
     const total = (has('cluster') ? own : r)?.deadLettersKept ?? 0, elsewhere = r.deadLettersKept - total;
-    fill(letters, el('h2', 'Dead letters'),
-      elsewhere > 0 && el('p.hint', `Other nodes hold ${count(elsewhere, 'dead letter')}. Open their consoles to manage those.`),
-      all.length ? [all.length < total && el('p.hint', `The oldest ${number(all.length)} of ${number(total)}.`), el('div.buttons',
-        may(`POST ${letters_route}/retry`) && button('Retry all', retry, 'first'),
-        may(`DELETE ${letters_route}`) && button('Delete all', ask_and_remove),
-        all.length === max && max < Math.min(total, letters_max) && button('Show more', show_more)),
-      letter_table(all, r.type === 'inbound')] : !(elsewhere > 0) && el('p.hint', 'None.'));
+    fill(about_letters, elsewhere > 0 && el('p.hint', `Other nodes hold ${count(elsewhere, 'dead letter')}. Open their consoles to manage those.`),
+      total > 0 && el('div.buttons', r.state === 'removed' ? el('span.hint', 'To retry them, add the rule again.')
+        : may(`POST ${letters_route}/retry`) && button('Retry all', retry, 'first'),
+      may(`DELETE ${letters_route}`) && button('Delete all', ask_and_remove)));
+    await list.refresh();
   });
 }

@@ -5,6 +5,7 @@ import {expiry} from './certificates.js';
 import {el, fill, no_response, table, text} from './dom.js';
 import {count, number} from './format.js';
 import {local_list} from './list.js';
+import {kept_search} from './search.js';
 
 export async function listeners(page) {
   const missing = el('section'), words = (l) => `${l.name} ${l.node}`;
@@ -30,7 +31,9 @@ export async function configuration(page) {
       shown.length > 0 && table('', ['Key', 'Value', 'Source'],
         shown.map((s) => [el('code', text(s.key)), el('code', text(s.value)), text(s.origin)])));
   };
-  const search = el('input', {id: 'key', type: 'search', autocomplete: 'off', spellcheck: 'false', oninput: draw});
+  const search = el('input', {id: 'key', type: 'search', autocomplete: 'off', spellcheck: 'false',
+    oninput: () => { searched(); draw(); }});
+  const searched = kept_search({contains: {input: search}});
   const defaults = el('input', {id: 'defaults', type: 'checkbox', onchange: draw});
   fill(page.place, el('h1', 'Active configuration of this node'), file, el('div.search', {role: 'search'},
     el('label', {for: 'key'}, 'Search all keys and values'), search,

@@ -1,12 +1,14 @@
 // Subscriptions, retained messages, and the topic metrics.
 
-import {call, find, get, may} from './api.js';
+import {call, find, get, get_all, may} from './api.js';
 import {state} from './clients.js';
-import {button, el, fill, sure, table, text} from './dom.js';
-import {bytes, duration, number} from './format.js';
+import {button, el, failure, fill, say, sure, table, text} from './dom.js';
+import {bytes, count, duration, number} from './format.js';
 import {client_link} from './links.js';
 import {paged_list} from './list.js';
 import {dialog, payload_view} from './payload.js';
+import {kept_search} from './search.js';
+import {share_list} from './shares.js';
 
 const filters_max = 20;
 
@@ -35,11 +37,16 @@ async function show_payload(topic) {
   dialog('Retained message', el('h2', text(topic)), content);
 }
 
-function retained_list(page) {
+async function retained_losses(filter) {
+  const {all, is_partial} = await get_all('/api/v1/retained', {filter}, 'messages');
+  return [`${is_partial ? 'more than ' : ''}${count(all.length, 'retained message')}`];
+}
+
+function retained_list(page, said) {
   const may_delete = may('DELETE /api/v1/retained');
-  const remove = (what, question) => async () => {
-    if (!await sure(question, 'Delete')) return;
-    await delete_retained(what);
+  const remove = (what, question, losses) => async () => {
+    if (!await sure(question, 'Delete', {losses})) return;
+    await delete_retained(what).then(() => fill(said), (e) => say(said, 'The deletion is incomplete: ', failure(e)));
     await list.reload();
   };
   const actions = (m) => el('span.links',
@@ -49,7 +56,7 @@ function retained_list(page) {
   const list = paged_list(page, {load: (query) => get('/api/v1/retained', query), items: 'messages',
     note: (_, {filter}, found) => el('div.title', el('h2', 'Retained messages'),
       may_delete && filter && found.length > 0 && button('Delete all matches',
-      remove(filter, `Delete all retained messages that match ${filter} on all nodes?`), 'small')),
+      remove(filter, `Delete all retained messages that match ${filter} on all nodes?`, () => retained_losses(filter)), 'small')),
     columns: ['Topic', 'QoS', 'Size', 'Expires in', ''], empty: 'No retained message matches.',
     row: (m) => [text(m.topic), m.qos, bytes(m.bytes), m.expiresS === undefined ? 'never' : duration(m.expiresS), actions(m)]});
   return list;
@@ -64,11 +71,13 @@ function draw_metrics(place, all) {
 export async function topics(page) {
   const topic = el('input', {id: 'topic', type: 'search', autocomplete: 'off', spellcheck: 'false',
     placeholder: 'home/kitchen/lamp or home/#'});
-  const lists = [subscription_list(page), retained_list(page)], metrics = el('section');
-  const search = (filter) => Promise.all(lists.map((list) => list.search({filter})));
-  const submit = (event) => { event.preventDefault(); search(topic.value); };
+  const said = el('p', {role: 'status'}), metrics = el('section'), searched = kept_search({filter: {input: topic}});
+  const lists = [subscription_list(page), share_list(page, {note: () => el('h2', 'Shared subscriptions'),
+    empty: 'No shared subscription matches.'}), retained_list(page, said)];
+  const search = () => Promise.all(lists.map((list) => list.search(searched())));
+  const submit = (event) => { event.preventDefault(); search(); };
   fill(page.place, el('div.title', el('h1', 'Topics'), el('a', {href: '#/shares'}, 'Shared subscriptions')),
     el('form.search', {onsubmit: submit, role: 'search'},
-    el('label', {for: 'topic'}, 'Topic or filter'), topic, el('button.first', 'Search')), lists.map((list) => list.place), metrics);
-  await Promise.all([search(''), get('/api/v1/topics').then((all) => draw_metrics(metrics, all.topics ?? []))]);
+    el('label', {for: 'topic'}, 'Topic or filter'), topic, el('button.first', 'Search')), lists.map((list) => list.place), said, metrics);
+  await Promise.all([search(), get('/api/v1/topics').then((all) => draw_metrics(metrics, all.topics ?? []))]);
 }

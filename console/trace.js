@@ -1,10 +1,10 @@
 // What one client sends and receives, while somebody looks.
 
 import {call, call_if_exists, find} from './api.js';
-import {button, el, fill, text} from './dom.js';
-import {bytes, time} from './format.js';
+import {button, el, failure, fill, is_repeated_click, text} from './dom.js';
+import {bytes, count, time} from './format.js';
 
-const rows_max = 200;
+const rows_max = 200, payload_bytes_max = 80;
 
 function row(e) {
   const way = {in: 'sent', out: 'received'}[e.what] ?? e.what;
@@ -16,7 +16,7 @@ function row(e) {
 export function watch(page, place, id) {
   const rows = el('tbody'), said = el('p.hint', {role: 'status'});
   let trace;
-  const toggle = button('', () => (trace ? end() : begin().catch(fail)));
+  const toggle = button('', (event) => !is_repeated_click(event) && (trace ? end() : begin().catch(fail)));
   const draw = () => fill(toggle, trace ? 'Stop trace' : 'Start trace');
   const end = () => {
     if (trace) call_if_exists('DELETE', `/api/v1/traces/${trace}`).catch(() => {});
@@ -24,21 +24,26 @@ export function watch(page, place, id) {
     draw();
   };
   const begin = async () => {
-    trace = (await call('POST', '/api/v1/traces', {clientId: id, durationS: 600, payloadBytes: 80})).id;
+    trace = (await call('POST', '/api/v1/traces', {clientId: id, durationS: 600, payloadBytes: payload_bytes_max})).id;
     if (page.over) return end();
     draw();
-    for (let after = 0, mine = trace; trace === mine;) {
+    follow(trace).catch(fail);
+  };
+  const follow = async (mine) => {
+    for (let after = 0, lost = 0; trace === mine;) {
       const more = await find(`/api/v1/traces/${mine}/events`, {after, max: 100, wait: '5s'});
       if (trace !== mine) return;
       if (!more) return end();
       after = more.next;
+      lost += more.lost;
       rows.prepend(...(more.events ?? []).map(row).reverse());
       while (rows.children.length > rows_max) rows.lastChild.remove();
-      fill(said, rows.firstChild ? 'Newest first.' : 'No packets so far.');
+      fill(said, rows.firstChild ? `The newest first, with at most ${payload_bytes_max} bytes of a payload.` : 'No packets so far.',
+        lost > 0 && ` The trace has missed ${count(lost, 'event')}.`, more.over && ' It has ended.');
       if (more.over) return end();
     }
   };
-  const fail = (e) => { end(); fill(said, text(`${e.message}. ${e.hint ?? ''}`)); };
+  const fail = (e) => { end(); fill(said, failure(e)); };
   page.on_leave(end);
   draw();
   fill(place, el('h2', 'Packet trace'), toggle, said, el('div.scroll.packets', el('table', rows)));

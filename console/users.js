@@ -1,13 +1,15 @@
 // The users of the catalog, and one user: its password, role, permissions and clients.
 
-import {call, call_if_exists, get, path} from './api.js';
+import {call, call_if_exists, get, get_all, path} from './api.js';
 import {ban_button} from './bans.js';
 import {state} from './clients.js';
-import {button, choice, el, facts, failure, field, fill, form_dialog, sure, text} from './dom.js';
+import {button, choice, el, facts, failure, field, fill, form_dialog, say, sure, text} from './dom.js';
 import {time} from './format.js';
 import {client_link} from './links.js';
-import {local_list, paged_list, search_field} from './list.js';
+import {exact_field, local_list, paged_list, search_field} from './list.js';
+import {session_losses} from './losses.js';
 import {dialog} from './payload.js';
+import {back_link} from './search.js';
 
 const nothing = {filter: '#', deny: 'all'};  // a user without any right would get those of a role
 const actions = {all: 'publish and subscribe', publish: 'publish', subscribe: 'subscribe'};
@@ -31,7 +33,7 @@ const show_password = (u) => dialog('Password', el('h2', 'The password of ', tex
 
 export async function users(page, place) {
   const said = el('p', {role: 'status'}), roles = await role_names();
-  const list = paged_list(page, {fields: {prefix: search_field('Name begins with'), contains: search_field('Name contains')},
+  const list = paged_list(page, {fields: {prefix: exact_field('Name begins with'), contains: search_field('Name contains')},
     load: (query) => get('/api/v1/users', query), items: 'users', columns: ['User', 'Role', 'Grants', 'Changed'],
     row: (u) => [user_link(u.name), role_of(u), u.grants?.length ?? 0, u.changedMs ? time(u.changedMs) : ''],
     empty: 'No user matches. Users of the configuration file are not listed.'});
@@ -43,7 +45,8 @@ export async function users(page, place) {
       if (!wanted.secret) show_password(added);
       list.reload();
     });
-  fill(place, el('div.title', el('h2', 'Users'), button('Add user', add)), said, list.place);
+  fill(place, el('div.title', el('h2', 'Users'), roles.length > 0 && button('Add user', add)),
+    !roles.length && el('p.hint', 'To add users here, first add access.roles to the configuration file, and reload.'), said, list.place);
   await list.search();
 }
 
@@ -65,12 +68,36 @@ function permission_list(name, done) {
   const remove = (t) => async () => {
     const question = denies(t) ? `Remove the denial of ${t.filter}? The other permissions of ${name} then apply there.`
       : `Revoke "${action_of(t)}" to ${t.filter} from ${name}?`;
-    if (await sure(question, verb(t))) done(await (t.source === 'own' ? remove_own : remove_grant)(t).then(text, failure));
+    if (await sure(question + (t.source === 'own' ? ' Its clients are disconnected.' : ''), verb(t))) done(await (t.source === 'own' ? remove_own : remove_grant)(t).then(text, failure));
   };
   const stays = (t) => t.source === 'role' || t.source === 'own' && same(t, {...nothing, allow: t.allow});
   return local_list({label: 'Topic filter contains', words: (t) => t.filter, empty: 'None.',
     columns: ['Topic filter', 'Effect', 'Action', 'Source', ''], row: (t) => [text(t.filter), effect_of(t), action_of(t), t.source,
       !stays(t) && button(verb(t), remove(t), 'small', `${verb(t)}: ${action_of(t)} to ${t.filter}`)]});
+}
+
+const describe = (t) => `${denies(t) ? 'deny' : 'allow'} ${action_of(t)}`;
+
+// A user has one allowing and one denying grant for a filter at most, so a new one replaces its like.
+async function add_grant(name, wanted) {
+  const route = path`/api/v1/users/${name}/grants`, {filter} = wanted;
+  const others = (await get(route)).grants?.filter((g) => g.filter === filter) ?? [];
+  const replaced = others.find((g) => denies(g) === denies(wanted) && action_of(g) !== action_of(wanted));
+  const denial = !denies(wanted) && others.find(denies);
+  if (replaced) {
+    const lost = action_of(wanted) !== actions.all && (action_of(wanted) === actions.publish ? 'subscribing' : 'publishing');
+    const effect = lost ? ` The grant then no longer ${denies(wanted) ? 'denies' : 'allows'} ${lost}.` : '';
+    if (!await sure(`Replace the grant "${describe(replaced)}" for ${filter} with "${describe(wanted)}"?${effect}`, 'Replace'))
+      throw new Error('The grant is unchanged');
+  }
+  await call('POST', route, wanted);
+  return text(`The grant for ${filter} is ${replaced ? 'replaced' : 'added'}.`
+    + (denial ? ` Its grant "${describe(denial)}" stays, and a denial wins.` : ''));
+}
+
+async function purge_losses(name) {
+  const {all, is_partial} = await get_all('/api/v1/clients', {userName: name}, 'clients');
+  return (await session_losses(all, {is_partial})).lines;
 }
 
 async function purge_user(here) {
@@ -86,7 +113,7 @@ async function purge_user(here) {
 
 export async function user(page, name) {
   const here = path`/api/v1/users/${name}`, said = el('p', {role: 'status'}), summary = el('section');
-  const done = (words) => { fill(said, words); page.refresh(); };
+  const done = (words) => { say(said, words); page.refresh(); };
   const roles = (await get('/api/v1/roles')).roles ?? [], permissions = permission_list(name, done);
   let u;
   const reset = () => form_dialog(`Reset the password of ${name}`, 'Its clients are disconnected.',
@@ -104,26 +131,24 @@ export async function user(page, name) {
   const grant = () => form_dialog(`Add a grant for ${name}`, 'It applies at once, also to connected clients.', {
     filter: field('Topic filter', {required: true, placeholder: 'rooms/7/#'}), effect: choice('Effect', ['allow', 'deny']),
     action: choice('Action', Object.entries(actions)),
-  }, 'Add', async ({filter, effect, action}) => {
-    await call('POST', `${here}/grants`, {filter, [effect]: action});
-    done(['The grant for ', text(filter), ' is added.']);
-  });
+  }, 'Add', async ({filter, effect, action}) => done(await add_grant(name, {filter, [effect]: action})));
   const remove = async () => {
-    if (!await sure(`Remove the user ${name}? Its clients cannot log in any more. Its sessions, queued messages and open commands remain, even for a later user of that name, until you purge it.`, 'Remove')) return;
+    if (!await sure(`Remove the user ${name}, with its password and permissions? Its clients cannot log in any more. Its sessions, queued messages and open commands remain, even for a later user of that name, until you purge it.`, 'Remove')) return;
     await call('DELETE', here).then(() => { location.hash = '#/access'; }, (e) => done(failure(e)));
   };
   const purge = async () => {
-    if (!await sure(`Purge the user ${name}? This removes the user, ends its sessions with their queued messages, and cancels its open commands. A valid token still logs in, unless you ban the user first.`, 'Purge')) return;
+    if (!await sure(`Purge the user ${name}? This removes the user, ends its sessions with their queued messages, and cancels its open commands. A valid token still logs in, unless you ban the user first.`, 'Purge',
+      {losses: () => purge_losses(name)})) return;
     fill(said, 'Purging…');
     done(await purge_user(here).catch(failure));
-    clients.reload();
   };
-  const clients = paged_list(page, {load: (query) => get('/api/v1/clients', query), items: 'clients', empty: 'No sessions.',
+  const clients = paged_list(page, {load: (query) => get('/api/v1/clients', {...query, userName: name}), items: 'clients', empty: 'No sessions.',
     columns: ['Client ID', 'State', 'Address', 'Node'], row: (c) => [client_link(c.clientId), state(c), text(c.address), text(c.node)]});
   const rights = el('section', {hidden: true}, el('h2', 'Permissions'), permissions.place);
-  fill(page.place, el('p.back', el('a', {href: '#/access'}, 'Users')), el('h1', text(name)), summary, said, rights,
+  fill(page.place, back_link('Users', 'access', 'users'), el('h1', text(name)), summary, said, rights,
     el('section', el('h2', 'Clients'), clients.place));
-  await Promise.all([clients.search({userName: name}), page.keep_fresh(async () => {
+  await page.keep_fresh(async () => {
+    clients.refresh();
     u = await find_user(name);
     rights.hidden = !u;
     if (!u) {
@@ -140,5 +165,5 @@ export async function user(page, name) {
     const role = u.topics?.length || u.signMode ? [] : roles.find((r) => r.name === (u.role || 'default'))?.topics;
     permissions.show(Object.entries({role, own: u.topics, grant: u.grants})
       .flatMap(([source, all = []]) => all.map((t) => ({...t, source}))));
-  })]);
+  });
 }

@@ -151,7 +151,7 @@ def make_cluster(dunlin_bin, tmp_path, postgresql_cleanup):
     assert not faults, "\n".join(faults)
 
 
-@pytest.fixture
+@pytest.fixture(scope="session")
 def chromium():
     return shutil.which("chromium") or missing("chromium is not installed: tools/setup.sh test")
 
@@ -162,6 +162,23 @@ def browser(tmp_path, chromium):
     with Browser(chromium, tmp_path / "profile") as page:
         yield page
         assert page.faults == []
+
+
+@pytest.fixture(scope="module")
+def module_browser(tmp_path_factory, chromium):
+    with Browser(chromium, tmp_path_factory.mktemp("profile")) as shared:
+        yield shared
+
+
+@pytest.fixture
+def window(module_browser):
+    """Like browser, but a new window in the one Chromium of its file, which is faster."""
+    module_browser.add_window()
+    module_browser.faults, module_browser.failed_requests = [], []
+    yield module_browser
+    faults = list(module_browser.faults)
+    module_browser.close_window()
+    assert faults == []
 
 
 @pytest.fixture

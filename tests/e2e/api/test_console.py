@@ -9,13 +9,22 @@ import pytest
 from kit.browser import PHONE, WIDE, Browser
 from kit.certificates import Authority
 from kit.console import APP, CONFIG, SECRET, STAYS, STRANGER, await_column, column, show
-from kit.deployment import both_clusters
-from kit.node import free_ports, wait_until
+from kit.deployment import POSTGRESQL, both_clusters
+from kit.node import free_ports, merge, wait_until
 from kit.wire import Wire
 
-node = kit.console.node
 page = kit.console.page
+on_one_node = kit.console.on_one_node
 pytestmark = pytest.mark.dunlin
+
+
+@pytest.fixture(scope="module")
+def node(module_deploy):
+    config = CONFIG
+    if module_deploy.kind == POSTGRESQL:  # it has no embedded queue, and the kit sends probes
+        roles = [*CONFIG["access"]["roles"], kit.console.ROLES[0]]
+        config = merge(CONFIG, {"rules": [], "access": {"roles": roles, "anonymous": True}})
+    return kit.console.deploy_console(module_deploy, config)[0]
 
 
 def leave_with_full_queue(node, client_id):
@@ -57,6 +66,7 @@ def test_a_trace_runs_while_one_looks(node, page):
     wait_until(lambda: '"traces":[]' in node.api.get("/api/v1/traces")[1], 5, "no trace is left")
 
 
+@on_one_node
 def test_a_dead_letter_is_tried_again(node, page, tmp_path):
     node.api.queue_put("jobs", "turn on", {"mqttSecondTopic": "/p2p/heater"})
     wait_until(lambda: node.api.dead_letters("commands"), what="a dead letter")
@@ -76,6 +86,7 @@ def test_a_dead_letter_is_tried_again(node, page, tmp_path):
     wait_until(lambda: "dead letters" not in troubles(), what="the trouble is over")
 
 
+@on_one_node
 def test_a_rule_of_the_api_is_paused(node, page):
     rule = {"type": "outbound", "topic": "meters", "queue": "readings"}
     assert node.api.call("PUT", "/api/v1/rules/billing", rule)[0] == 200
@@ -87,7 +98,8 @@ def test_a_rule_of_the_api_is_paused(node, page):
     page.see("running")
 
 
-def test_the_mqtt_client_of_the_page(make_node, page, tmp_path):
+def test_the_mqtt_client_of_the_page(make_node, window, tmp_path):
+    page = window
     other = make_node({"access": CONFIG["access"]}, start=False).add_websocket().start()
     page.open(f"http://127.0.0.1:{other.http_port}/console/#/mqtt")
     page.write("User name", "app")
@@ -113,6 +125,7 @@ def test_the_mqtt_client_of_the_page(make_node, page, tmp_path):
     page.see("kept (retained)")
     assert column(page, "QoS")[0] == "2"
     show(page, tmp_path, "mqtt", PHONE)
+    assert page.failed_requests == []
 
 
 def test_a_right_is_taken_away(node, page, tmp_path):
@@ -148,6 +161,7 @@ def test_all_retained_messages_of_the_last_search_are_deleted(node, page):
 
     def asks_about_the_last():
         page.click("Delete all matches")
+        page.see("This deletes:\n1,101 retained messages")
         asked = page.text()
         page.click("Delete" if "match shelf/+" in asked else "Cancel")
         return "match shelf/+" in asked
@@ -202,6 +216,7 @@ def test_text_of_strangers_stays_text(node, page):
     assert page.run("document.images.length") == 1, "the console's own one"
 
 
+@on_one_node
 def test_it_works_by_keyboard(page):
     page.run("document.querySelector('.skip').focus()")
     page.press("Tab", 3)  # the name, Overview, Clients
@@ -226,8 +241,8 @@ def test_a_wrong_key_and_a_node_that_is_gone(make_node, tmp_path, chromium):
 
 
 @both_clusters
-def test_the_overview_of_a_cluster(deploy, page, tmp_path):
-    (closed,) = free_ports(1)
+def test_the_overview_of_a_cluster(deploy, window, tmp_path):
+    page, (closed,) = window, free_ports(1)
     down = {"name": "down", "webhook": {"url": f"http://127.0.0.1:{closed}/"}}
     rules = [
         {"id": name, "type": "outbound", "connector": "down", "topics": ["a"]}
@@ -252,8 +267,10 @@ def test_the_overview_of_a_cluster(deploy, page, tmp_path):
     ):
         page.click(name)
         page.see(words)
+    assert page.failed_requests == []
 
 
+@on_one_node
 def test_a_chart_shows_the_value_under_the_pointer(page):
     page.wait("document.querySelector('.tile .line') !== null", "two samples", 40)
     first_time = page.run("document.querySelector('.x-axis span').innerText")
@@ -339,6 +356,7 @@ def test_retained_payloads_are_shown_and_deleted(node, page, tmp_path):
     ] == [404, 400, 200]
 
 
+@on_one_node
 def test_a_rule_is_created_tested_edited_and_removed(node, page, tmp_path):
     page.click("Rules")
     page.click("New rule")
@@ -371,6 +389,7 @@ def test_a_rule_is_created_tested_edited_and_removed(node, page, tmp_path):
     wait_until(lambda: "archive" not in node.api.rules(), what="the removal")
 
 
+@on_one_node
 def test_listeners_certificates_and_configuration(make_node, page, tmp_path):
     ca = Authority(tmp_path, serial=1)
     viewer = {"name": "guest", "role": "viewer", "secret": SECRET[::-1]}

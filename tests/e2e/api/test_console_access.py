@@ -1,5 +1,6 @@
 """Users, bans and subscribers in the console, on one node and in a PostgreSQL cluster."""
 
+import kit.console
 import pytest
 from kit.browser import PHONE
 from kit.client_history import get
@@ -13,14 +14,11 @@ NOT_AUTHORIZED = 0x87
 
 @pytest.fixture
 def nodes(deploy):
-    both = deploy.pair(BASE)
-    for node in both:
-        node.api.key = SECRET
-    return both
+    return kit.console.deploy_console(deploy, BASE)
 
 
-def test_the_life_of_a_user(nodes, browser, tmp_path):
-    node, page, name = nodes[0], browser, f"a/{STRANGER}"
+def test_the_life_of_a_user(nodes, window, tmp_path):
+    node, page, name = nodes[0], window, f"a/{STRANGER}"
 
     def connect(password):
         return Wire.open(node.port, "phone", 5, user=name, password=password)
@@ -79,8 +77,8 @@ def test_the_life_of_a_user(nodes, browser, tmp_path):
     assert node.api.call("PUT", "/api/v1/users/nobody/role", {"role": "none"})[0] == 400
 
 
-def test_a_user_is_purged(nodes, browser):
-    node, page, name = nodes[0], browser, f"a/{STRANGER}"
+def test_a_user_is_purged(nodes, window):
+    node, page, name = nodes[0], window, f"a/{STRANGER}"
     assert node.api.call("POST", "/api/v1/users", {"name": name, "secret": "pw"})[0] == 201
     phone = Wire.open(node.port, "phone", 5, user=name, password="pw", clean=False, props=STAYS)
     log_in(page, node)
@@ -98,8 +96,8 @@ def test_a_user_is_purged(nodes, browser):
     assert page.failed_requests == []
 
 
-def test_users_and_bans_are_searched_and_paged(make_node, browser, tmp_path):
-    node, page = make_node({**BASE, "access": {"roles": ROLES}}), browser
+def test_users_and_bans_are_searched_and_paged(make_node, window, tmp_path):
+    node, page = make_node({**BASE, "access": {"roles": ROLES}}), window
     node.api.key = SECRET
     names = [f"meter-{n:04}" for n in range(3000)]
     users = [{"name": name, "secret": "x" * 400} for name in names]
@@ -132,7 +130,7 @@ def test_users_and_bans_are_searched_and_paged(make_node, browser, tmp_path):
     assert not any(u["secret"] for u in found["users"])
 
 
-def test_subscribers_are_found_in_one_search(nodes, browser):
+def test_subscribers_are_found_in_one_search(nodes, window):
     filters = ["#", "$SYS/x", "$share/g/a/b", "+/b/c", "a", "x.(é\\/#", "xy(é\\/1"]
     away, here = (
         Wire.open(nodes[0].port, c, 5, clean=False, props=STAYS) for c in ("away", "here")
@@ -164,12 +162,12 @@ def test_subscribers_are_found_in_one_search(nodes, browser):
         assert found(search) == {"away": expected, "here": expected}, search
     assert found("$none/#") == {}
 
-    log_in(browser, nodes[1])
-    browser.click("Topics")
-    browser.write("Topic or filter", "$SYS/+")
-    browser.press("Enter")
-    await_column(browser, "Topic filter", ["$SYS/x"] * 2)
-    assert sorted(column(browser, "State")) == ["connected", "offline"]
+    log_in(window, nodes[1])
+    window.click("Topics")
+    window.write("Topic or filter", "$SYS/+")
+    window.press("Enter")
+    await_column(window, "Topic filter", ["$SYS/x"] * 2)
+    assert sorted(column(window, "State")) == ["connected", "offline"]
     for step in ("away", "Disconnect", "Disconnect"):
-        browser.click(step)
-    browser.see("The client was not connected.")
+        window.click(step)
+    window.see("The client was not connected.")

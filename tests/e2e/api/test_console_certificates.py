@@ -76,6 +76,7 @@ def test_cas_and_certificates_are_registered_filtered_and_deleted(make_node, pag
     await_column(page, "Common name", ["truck"])
     assert page.run("document.images.length") == 1, "the console's own one"
     page.click(f"Delete {STRANGER}")
+    page.see("This deletes:\n1 registered device certificate")
     page.click("Delete")
     assert devices["truck"].expect_closed()[-1].reason == 0x87
     await_column(page, "Common name", ["lamp"])  # the filter is back at all CAs

@@ -5,9 +5,12 @@ import shutil
 
 import pytest
 from kit.client_history import get
-from kit.console import BASE, SECRET, await_column, log_in, show
-from kit.deployment import both_clusters
+from kit.console import BASE, SECRET, await_column, deploy_console, go_to, log_in, show
+from kit.deployment import POSTGRESQL, both_clusters, deployments
 from kit.node import wait_until
+from kit.receipts import ON
+from kit.webhook import rule
+from kit.workers import connect
 
 pytestmark = pytest.mark.dunlin
 
@@ -41,6 +44,46 @@ def test_nodes_are_shown_drained_and_removed(make_cluster, database, browser, tm
     page.click("Remove n3")
     page.click("Remove")
     page.see("Node n3 is removed.")
+
+
+@deployments(POSTGRESQL)
+def test_no_page_guesses_during_an_outage(deploy, database, browser, tmp_path):
+    connector = {"name": "hook", "webhook": {"url": "http://127.0.0.1:1/"}}
+    with contextlib.closing(database.link()) as link:
+        config = BASE | ON | link.config() | {"connectors": [connector], "rules": [rule()]}
+        (near, far), page = deploy_console(deploy, config), browser
+        here, away = connect(near, "here"), connect(far, "away")
+        away.go_offline()
+        log_in(page, near)
+        link.cut()
+        page.see("The database is unavailable. Figures may be outdated")
+        wait_until(lambda: not get(near, "node")["database"]["lease"], what="no lease")
+        for place, words in (
+            ("", "has no lease on the database"),
+            ("clients", "The search is incomplete: the database is unavailable"),
+            ("clients/away", "the database is unavailable"),
+            ("commands", "the command store did not respond"),
+            ("shares", "the database is unavailable"),
+            ("rules/up", "try again"),
+            ("audit", "Older entries are missing"),
+            ("clients/here", "Its queue and its drops are unknown"),
+        ):
+            go_to(page, place)
+            page.see(words)
+            show(page, tmp_path, f"outage-{place.replace('/', '-')}")
+            for guess in ("No alerts", "No messages", "no session", "None. Clients", "matches.\n"):
+                assert guess not in page.text(), place
+        page.click("Delete session")
+        page.see("possibly more: not everything could be counted")
+        page.click("Cancel")
+        go_to(page, "clients")
+        await_column(page, "Queued", ["at least 0"])
+        link.heal()
+        wait_until(lambda: "Figures may be outdated" not in page.text(), what="no warning")
+        go_to(page, "clients/away")
+        page.see("Offline, with 0 queued messages.")
+        here.close()
+        near.cluster.stop()
 
 
 def act(node, name):

@@ -7,7 +7,7 @@ import pytest
 from conftest import ROOT
 from kit.commands import Commands
 from kit.console import CONFIG as WITH_USERS
-from kit.console import KEYS, SECRET, STRANGER, await_column, log_in, show
+from kit.console import KEYS, SECRET, STRANGER, await_column, deploy_console, log_in, show
 from kit.receipts import ON
 
 pytestmark = pytest.mark.dunlin
@@ -21,8 +21,7 @@ def fill_in(page, fields):
 
 
 def test_commands_are_sent_listed_and_cancelled(deploy, browser, tmp_path):
-    (near, far), page = deploy.pair(ON | KEYS), browser
-    near.api.key = SECRET
+    (near, far), page = deploy_console(deploy, ON | KEYS), browser
     lamp = far.client("lamp", 5, keep_alive=0)
     lamp.subscribe("lamp/set", 1)
     log_in(page, near)
@@ -70,7 +69,7 @@ def test_commands_are_sent_listed_and_cancelled(deploy, browser, tmp_path):
     show(page, tmp_path, "followed", LAPTOP)
     fill_in(page, {"Client ID": "lamp ", "Topic": "lamp/set"})
     page.click("Send")
-    page.see("The client ID begins or ends with a space.")
+    assert lamp.take().topic == "lamp/set", "a pasted space is no part of the client ID"
 
 
 def test_alerts_and_the_navigation_fit_and_a_configured_user_is_known(make_node, browser, tmp_path):

@@ -45,12 +45,13 @@ def test_a_queue_is_browsed_purged_and_deleted(node, page, tmp_path):
     node.api.queue_ack("orders", "shop", [first])
     await_column(page, "Lag", ["119"])
     show(page, tmp_path, "queue")
-    for name, confirmation, words in (
-        ("Purge queue", "Purge", "No messages."),
-        ("Remove group shop", "Remove", "Consumer groups\nnone"),
-        ("Delete queue", "Delete", "There is no such queue."),
+    for name, losses, confirmation, words in (
+        ("Purge queue", "120 messages, 119 of them not acknowledged", "Purge", "No messages."),
+        ("Remove group shop", "the position of the consumer", "Remove", "Consumer groups\nnone"),
+        ("Delete queue", "0 messages", "Delete", "There is no such queue."),
     ):
         page.click(name)
+        page.see(f"This deletes:\n{losses}")
         page.click(confirmation)
         page.see(words)
     assert "orders" not in node.api.get("/api/v1/queues")[1]
@@ -93,13 +94,19 @@ def test_dead_letters_are_browsed_and_deleted(node, page):
     wait_until(lambda: node.api.rule("commands")["deadLettersKept"] == 60, what="dead letters")
     page.click("Rules")
     page.click("commands")
-    page.see("The oldest 50 of 60.")
-    page.click("Show more")
-    page.click("View dead letter 60")
+    page.see("Page 1")
+    first = column(page, "Payload")
+    page.click("Next page")
+    page.see("Page 2")
+    page.click("View dead letter 10")
     page.see('{\n  "n": ')
     page.click("Close")
-    assert sorted(column(page, "Payload")) == sorted(bodies)
+    assert sorted(first + column(page, "Payload")) == sorted(bodies)
+    page.write("Dead letter contains", ' "N":42 ')
+    page.press("Enter")
+    await_column(page, "Payload", ['{"n":42}'])
     page.click("Delete all")
+    page.see("This deletes:\n60 dead letters")
     page.click("Delete")
     page.see("60 messages deleted.")
     assert node.api.dead_letters("commands") == []

@@ -12,8 +12,9 @@ TEST_DATABASE = re.compile("fsync = off|no synchronous standby")
 
 
 class Api:
-    def __init__(self, port):
-        self.base = f"http://127.0.0.1:{port}"
+    def __init__(self, port, tls=None):
+        """`tls` is the ssl.SSLContext for a node with http.tls."""
+        self.base, self.tls = f"{'https' if tls else 'http'}://127.0.0.1:{port}", tls
         self.key = None  # the secret of one of http.keys, for a node on another machine
 
     def call(self, method, path, body=None, timeout=WAIT_S, headers=()):
@@ -25,7 +26,7 @@ class Api:
         if self.key:
             request.add_header("Authorization", f"Bearer {self.key}")
         try:
-            with urllib.request.urlopen(request, timeout=timeout) as answer:
+            with urllib.request.urlopen(request, timeout=timeout, context=self.tls) as answer:
                 return answer.status, answer.read().decode()
         except urllib.error.HTTPError as e:
             return e.code, e.read().decode()

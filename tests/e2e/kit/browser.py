@@ -20,9 +20,9 @@ KEYS = {"Enter": (13, "\r"), "Tab": (9, ""), "Escape": (27, ""), "ArrowLeft": (3
 # The smallest element with this name that people can see and use.
 FIND = """(name) => {
   const called = (e) => e.getAttribute('aria-label') ?? (e.labels?.[0] ?? e).innerText.trim();
-  const within = document.querySelector('dialog[open]') ?? document;
+  const within = [...document.querySelectorAll('dialog[open]')].at(-1) ?? document;
   const all = [...within.querySelectorAll('a, button, input, select, textarea')]
-    .filter((e) => e.checkVisibility());
+    .filter((e) => e.checkVisibility() && !e.disabled);
   return all.find((e) => called(e) === name) ?? all.find((e) => called(e).startsWith(name));
 }"""
 # The middle of an element. A click that lands elsewhere has no effect, and leaves `missed` set.
@@ -73,6 +73,7 @@ class Browser:
         """Later calls go to the new window. Assign the result to `session` to return to it."""
         self.session = None
         target = self.call("Target.createTarget", url="about:blank", newWindow=separate)["targetId"]
+        self.target = target
         self.session = self.call("Target.attachToTarget", targetId=target, flatten=True)[
             "sessionId"
         ]
@@ -82,6 +83,11 @@ class Browser:
         self.call("Emulation.setEmulatedMedia", features=[colours])
         self.resize(WIDE)
         return self.session
+
+    def close_window(self):
+        """Closes the window that was added last."""
+        self.session = None
+        self.call("Target.closeTarget", targetId=self.target)
 
     def __enter__(self):
         return self
@@ -143,6 +149,8 @@ class Browser:
         )
 
     def open(self, url):
+        if url.startswith("https://127.0.0.1:"):  # its CA is the test's own
+            self.call("Security.setIgnoreCertificateErrors", ignore=True)
         self.call("Page.navigate", url=url)
 
     def text(self):
@@ -161,15 +169,16 @@ class Browser:
         shown = f"(document.body?.innerText ?? '').includes({json.dumps(words)})"
         self.wait(shown, repr(words), seconds)
 
-    def click(self, name):
+    def click(self, name, times=1):
         """With the mouse, so that what is covered or off the screen cannot be clicked. It aims
         again if the page has moved or replaced the element meanwhile."""
 
         def hits() -> bool:
             x, y = self.wait(f"({AIM})(({FIND})({json.dumps(name)}))", f"{name!r} to click")
-            at = {"x": x, "y": y, "button": "left", "clickCount": 1}
-            for kind in ("mousePressed", "mouseReleased"):
-                self.call("Input.dispatchMouseEvent", type=kind, **at)
+            for count in range(1, times + 1):
+                at = {"x": x, "y": y, "button": "left", "clickCount": count}
+                for kind in ("mousePressed", "mouseReleased"):
+                    self.call("Input.dispatchMouseEvent", type=kind, **at)
             return not self.run("window.missed")
 
         wait_until(hits, 20, f"a click on {name!r}")

@@ -5,6 +5,9 @@ from pathlib import Path
 
 import pytest
 
+from kit.api import Api
+from kit.certificates import Authority
+from kit.deployment import DISK, POSTGRESQL
 from kit.node import wait_until
 
 PICTURES = os.environ.get("PICTURES")
@@ -50,13 +53,46 @@ def node(broker):
 
 
 @pytest.fixture
-def page(node, browser):
-    browser.open(f"http://127.0.0.1:{node.http_port}/")
-    browser.write("Key", SECRET)
-    browser.press("Enter")
-    browser.see("Last hour")
-    yield browser
-    assert browser.failed_requests == []
+def page(node, window):
+    window.open(f"{node.api.base}/")
+    window.write("Key", SECRET)
+    window.press("Enter")
+    window.see("Last hour")
+    yield window
+    assert window.failed_requests == []
+
+
+# For a test with module_deploy that needs the embedded queue, or asks the node for nothing special.
+on_one_node = pytest.mark.parametrize("module_deploy", [DISK], indirect=True)
+
+
+def deploy_console(deploy, config):
+    """Like deploy.pair(), with the key SECRET. The PostgreSQL cluster serves HTTPS."""
+    nodes, tls = deploy(config, start=False), None
+    if deploy.kind == POSTGRESQL:
+        authority = Authority(deploy.folder)
+        pair, tls = authority.server(), authority.client_context()
+    for one in nodes:
+        if tls:
+            one.config["http"]["tls"] = {"certificate": str(pair.certificate), "key": str(pair.key)}
+        one.api = Api(one.http_port, tls)
+        one.api.key = SECRET
+    deploy.start()
+    return nodes[0], nodes[-1]
+
+
+def go_to(page, place):
+    """Returns when the former page is gone."""
+    page.run(f"""location.hash === '#/{place}' || new Promise((done) => {{
+      addEventListener('hashchange', () => done(), {{once: true}});
+      location.hash = '#/{place}';
+    }})""")
+
+
+def expect_refusal(page, status):
+    """Takes the one failed request out of the browser's log."""
+    wait_until(lambda: page.text() and page.failed_requests, what="a failed request")
+    assert len(page.failed_requests) == 1 and f"status of {status}" in page.failed_requests.pop()
 
 
 def show(page, tmp_path, name, size=None):
@@ -79,7 +115,7 @@ def await_column(page, name, expected):
 
 
 def log_in(page, node, secret=SECRET):
-    page.open(f"http://127.0.0.1:{node.http_port}/console/#/rules")
+    page.open(f"{node.api.base}/console/#/rules")
     page.write("Key", secret)
     page.press("Enter")
     page.see("Rules and queues")

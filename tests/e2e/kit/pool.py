@@ -19,6 +19,8 @@ CPU_BOUND = {
     "test_console": 150,
     "test_packages": 110,
     "test_cluster_crash": 100,
+    "test_console_losses": 60,
+    "test_console_forms": 60,
     "test_console_rules": 60,
     "test_console_access": 50,
     "test_generated_clients": 50,

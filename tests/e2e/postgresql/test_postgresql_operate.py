@@ -146,7 +146,8 @@ def test_the_console_shows_the_database_and_ends_a_session(database, make_node, 
         page.see("Offline, with 1 queued message")
         page.see("home/lamp")
         page.click("Delete session")
-        page.run("document.querySelector('dialog button.danger').click()")
+        page.see("1 queued or unacknowledged message")
+        page.click("Delete session")
         page.see("This client has no session")
         assert page.failed_requests == []
     assert not stored(node, "sleeper").connack.session_present
