@@ -5,10 +5,11 @@ import re
 
 import pytest
 from conftest import ROOT
+from kit.client_history import HISTORY
 from kit.commands import Commands
 from kit.console import CONFIG as WITH_USERS
-from kit.console import KEYS, SECRET, STRANGER, await_column, deploy_console, log_in, show
-from kit.receipts import ON
+from kit.console import KEYS, SECRET, STRANGER, await_column, deploy_console, go_to, log_in, show
+from kit.receipts import DOWN, ON, enqueue
 
 pytestmark = pytest.mark.dunlin
 LAPTOP = (1280 - 17, 720)  # without the scroll bar
@@ -70,6 +71,18 @@ def test_commands_are_sent_listed_and_cancelled(deploy, browser, tmp_path):
     fill_in(page, {"Client ID": "lamp ", "Topic": "lamp/set"})
     page.click("Send")
     assert lamp.take().topic == "lamp/set", "a pasted space is no part of the client ID"
+
+
+def test_an_invalid_command_is_in_the_history_of_its_client(make_node, window, tmp_path):
+    limit = {"commands": {"enabled": True, "expiry_max_s": 3600}}
+    node, page = make_node(KEYS | HISTORY | limit | {"rules": [DOWN]}), window
+    node.api.key = SECRET
+    enqueue(node, "order-1", mqtt5MsgExpireInterval="7200")
+    log_in(page, node)
+    go_to(page, "clients/lamp")
+    page.see("is over commands.expiry_max_s (3600): order-1")
+    show(page, tmp_path, "invalid")
+    assert page.run("document.querySelector('td .bad').innerText") == "Invalid"
 
 
 def test_alerts_and_the_navigation_fit_and_a_configured_user_is_known(make_node, browser, tmp_path):

@@ -192,11 +192,18 @@ def test_a_key_outside_latin_1_is_just_a_wrong_key(node, window):
 
 def test_a_viewer_learns_why_buttons_are_missing(node, window, tmp_path):
     page, lock = window, connect(node, "lock", False)
+    lock.subscribe("set", 1)
     command(node, "lock", "open", responseTopic="lock/reply")
+    lock.take()
+    lock.publish_acked("lock/reply", "private")
+    await_equal(lambda: get(node, "clients", "lock", "commands", "open")["state"], "replied")
+    command(node, "lock", "close")
     log_in(page, node, VIEWER)
     go_to(page, "clients/lock")
     page.see("Your key has the role viewer. Changes and payloads need the role operator or admin")
     page.see("Session expiry")
+    page.see("Replied")
+    page.see("Sent")
     show(page, tmp_path, "viewer")
     assert page.run("document.querySelectorAll('main button').length") == 0
     assert page.failed_requests == []
