@@ -70,8 +70,8 @@ export function message_search() {
 }
 
 export function draw_queue(place, queue) {
-  if (!queue) return fill(place);
   if (queue instanceof Error) return fill(place, el('h2', 'Queue'), el('p', failure(queue)));
+  if (!queue?.messages?.length) return fill(place);  // a command counts as in flight, but is not listed
   const more = queue.total - queue.messages.length;
   fill(place, el('h2', 'Queue'), table('', ['State', 'Topic', 'QoS', 'Payload', 'Expires', 'Message'],
     queue.messages.map((m) => [m.inFlight ? 'In flight' : 'Queued', text(m.topic), m.qos, bytes(m.payloadBytes),

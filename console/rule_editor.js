@@ -43,7 +43,7 @@ export async function rule_editor(page, id) {
     } catch (e) {
       if (e.status === 401) throw e;
       say(result, el('p.bad', text(e instanceof SyntaxError ? `Invalid JSON: ${e.message}` : e.message)), id && e.status === 412
-        && el('p', 'Nothing was saved. ', button('Discard my changes and reload', () => location.reload())));
+        && el('p', 'Nothing was saved. ', button('Discard my changes and reload', () => dispatchEvent(new Event('hashchange')))));
     }
   };
   const save = attempt(async (wanted) => {

@@ -43,6 +43,9 @@ export async function rules(page) {
 }
 
 function draw_rule(place, r, known) {
+  if (!r.type) {  // only its messages are left, and no counters
+    return fill(place, missing_nodes(known), facts([['State', state(r)], ['Lag', number(r.lag)], ['Dead letters', dead(r.deadLettersKept)]]));
+  }
   const [source, destination] = ends(r);
   const error = r.lastError && [text(r.lastError), ` (${time(r.lastErrorMs)})`], persists = is_failing(r) || r.dropping || r.deadLettersKept > 0;
   fill(place, missing_nodes(known), error && persists && el('p.verdict.bad', error),

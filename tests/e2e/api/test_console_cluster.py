@@ -5,7 +5,7 @@ import shutil
 
 import pytest
 from kit.client_history import get
-from kit.console import BASE, SECRET, await_column, deploy_console, go_to, log_in, show
+from kit.console import BASE, SECRET, STAYS, await_column, deploy_console, go_to, log_in, show
 from kit.deployment import POSTGRESQL, both_clusters, deployments
 from kit.node import wait_until
 from kit.receipts import ON
@@ -52,8 +52,9 @@ def test_no_page_guesses_during_an_outage(deploy, database, browser, tmp_path):
     with contextlib.closing(database.link()) as link:
         config = BASE | ON | link.config() | {"connectors": [connector], "rules": [rule()]}
         (near, far), page = deploy_console(deploy, config), browser
-        here, away = connect(near, "here"), connect(far, "away")
-        away.go_offline()
+        here = near.client("here", 5, clean=False, props=STAYS, keep_alive=0)
+        connect(far, "away").go_offline()
+        wait_until(lambda: not get(near, "clients", "away")["node"], what="an offline session")
         log_in(page, near)
         link.cut()
         page.see("The database is unavailable. Figures may be outdated")

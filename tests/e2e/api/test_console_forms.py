@@ -58,6 +58,8 @@ def test_searches_ignore_spaces_and_case(nodes, page):
     near, far = nodes
     online = connect(far, "Charger-É1")
     connect(far, "CHARGER-É2").go_offline()
+    if near is not far:
+        await_equal(lambda: get(near, "clients", "CHARGER-É2")["node"], "")  # in the database
     add_user(near, "Charger-Owner")
     assert near.api.call("POST", "/api/v1/bans", {"clientId": "Charger-9"})[0] == 201
     for place, field, title, expected in (
@@ -131,6 +133,7 @@ def test_names_of_dots_and_pasted_names(nodes, page):
     page.write("Password", " pw ")
     page.click("Add")
     page.see("Added ..")
+    wait_until(lambda: get(far, "users", prefix="..")["users"], what="the user on both nodes")
     client = Wire.open(far.port, ".", 5, user="..", password=" pw ")
     page.click("..")
     page.click("Add grant")
@@ -206,6 +209,7 @@ def test_a_viewer_learns_why_buttons_are_missing(node, window, tmp_path):
     page.see("Sent")
     show(page, tmp_path, "viewer")
     assert page.run("document.querySelectorAll('main button').length") == 0
+    assert "private" not in page.text()
     assert page.failed_requests == []
     lock.disconnect()
 
