@@ -10,6 +10,7 @@
 #include <cstdio>
 #include <cstring>
 #include <fstream>
+#include <tuple>
 #include <utility>
 
 #include "base/log.hpp"
@@ -47,8 +48,11 @@ void sync_folder_of(const std::string& path) {
 bool append_to_file(const std::string& path, size_t bytes, const std::string& text) {
   const int fd = ::open(path.c_str(), O_WRONLY | O_CLOEXEC);
   if (fd < 0) return false;
-  const bool written = ::lseek(fd, 0, SEEK_END) == static_cast<off_t>(bytes) &&
-                       write_all(fd, text) && ::fdatasync(fd) == 0;
+  const auto end = static_cast<off_t>(bytes);
+  const bool has_size = ::lseek(fd, 0, SEEK_END) == end;
+  const bool written = has_size && write_all(fd, text) && ::fdatasync(fd) == 0;
+  // A full disk must not leave half a line.
+  if (has_size && !written) std::ignore = ::ftruncate(fd, end);
   ::close(fd);
   return written;
 }

@@ -114,6 +114,20 @@ def test_dead_letters_are_browsed_and_deleted(node, page):
     assert page.run("document.querySelector('.verdict.bad') === null")
 
 
+def test_a_viewer_sees_a_dead_letter_but_not_its_payload(make_node, page):
+    viewer = {"name": "guest", "role": "viewer", "secret": SECRET[::-1]}
+    other = make_node(CONFIG | {"http": {"keys": [*CONFIG["http"]["keys"], viewer]}})
+    other.api.key = SECRET
+    other.api.queue_put("jobs", "private", {"mqttSecondTopic": "/p2p/nobody"})
+    wait_until(lambda: other.api.rule("commands")["deadLettersKept"] == 1, what="a dead letter")
+    log_in(page, other, viewer["secret"])
+    page.click("Rules")
+    page.click("commands")
+    await_column(page, "Payload", ["hidden"])
+    page.click("View dead letter 1")
+    assert "private" not in page.text() and "Delete all" not in page.text()
+
+
 def test_rules_with_connectors(make_node, make_mosquitto, hook, page, tmp_path):
     (closed,) = free_ports(1)
     kafka = {"name": "stream", "kafka": {"bootstrap_servers": f"127.0.0.1:{closed}"}}
