@@ -31,9 +31,9 @@ struct command_result {
   int64_t device_backlog = 0;  // in commands, if it waits for its device; 0: for something else
 };
 
-// The receipt of a message that has no record, and that nobody has received.
+// The receipt of a message that has no record, and that nobody is known to have received.
 struct failed_command {
-  enum class kind : uint8_t { invalid, id_refused, expired, dropped };
+  enum class kind : uint8_t { invalid, id_refused, expired, dropped, unconfirmed };
   kind what = kind::invalid;
   std::string reason = {};
   std::string client_id = {};  // empty: the message is not point-to-point

@@ -22,7 +22,11 @@ struct letter_options {
 
 int count_letters_by_rule(const node_command& c) {
   api::Rules all, with_letters;
-  if (!understood(ask(c, "GET", "/api/v1/rules"), all)) return failed;
+  if (!understood(ask(c, "GET", "/api/v1/rules?cluster=true"), all)) return failed;
+  *with_letters.mutable_not_heard() = all.not_heard();
+  for (const auto& node : all.not_heard())
+    std::cerr << "warning: node " << printable(node)
+              << " did not respond; its dead letters may be missing\n";
   std::vector<row> rows{{"rule", "state", "dead letters"}};
   for (const api::Rule& r : all.rules()) {
     if (r.dead_letters_kept() == 0) continue;

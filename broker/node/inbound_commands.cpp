@@ -77,9 +77,10 @@ command::Record to_unstored_record(const rules::failed_command& f) {
   r.set_key(f.key);
   r.set_traceparent(f.traceparent);
   r.set_tracestate(f.tracestate);
-  r.set_state(f.what == kind::expired   ? Record::EXPIRED
-              : f.what == kind::dropped ? Record::DROPPED
-                                        : Record::INVALID);
+  r.set_state(f.what == kind::expired       ? Record::EXPIRED
+              : f.what == kind::dropped     ? Record::DROPPED
+              : f.what == kind::unconfirmed ? Record::UNCONFIRMED
+                                            : Record::INVALID);
   r.set_reason(f.reason);
   const int64_t now_ms = wall_clock_ms();
   r.set_created_ms(f.born_ms > 0 ? std::min(f.born_ms, now_ms) : now_ms);

@@ -66,6 +66,12 @@ std::optional<failed_command> receipt_for(const queue_message& m, const proto::R
   const std::string topic = topic_from_queue(m, r.topic());
   const auto client_id = addressee_of(topic), id = property_value(m, command_id_name);
   if (!client_id && !id) return std::nullopt;
+  using kind = failed_command::kind;
+  // An earlier delivery may have reached a device.
+  if (m.attempt > 1 && (what == kind::expired || what == kind::dropped)) {
+    if (what == kind::expired) reason = "expired";
+    what = kind::unconfirmed;
+  }
   const std::string shown = property_value(m, "mqttRealTopic").value_or("");
   failed_command f{
       .what = what,

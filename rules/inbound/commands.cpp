@@ -32,11 +32,12 @@ verdict settle(command_batch& b, const std::vector<command_result>& results, con
       case command_result::kind::invalid:
       case command_result::kind::id_refused: {
         const std::string& fault = all.commands[i].fault;
-        const std::string& why = fault.empty() ? results[i].error : fault;
         const bool is_free = results[i].what == command_result::kind::invalid;
-        v.failed.add_receipt(
+        std::string why = is_free && !fault.empty() ? fault : results[i].error;
+        if (!is_free && !fault.empty()) why += "; also, " + fault;
+        auto receipt = receipt_for(
             m, r, is_free ? failed_command::kind::invalid : failed_command::kind::id_refused, why);
-        v.failed.add_dead(std::move(m), r, why, now_ms);
+        v.failed.add_dead(std::move(receipt), std::move(m), r, std::move(why), now_ms);
         break;
       }
       case command_result::kind::deferred:

@@ -149,7 +149,8 @@ void write_dead_letters(self_ptr self, const source_ptr& from, std::vector<dead_
   std::vector<dead_delivery> dead;
   std::vector<nack_delivery> back;
   for (auto& d : all) {
-    if (!kept.has_room(s.config.rule) && !d.message.is_letter) {
+    // One that still has its receipt had no room a moment ago.
+    if (d.receipt || (!kept.has_room(s.config.rule) && !d.message.is_letter)) {
       back.push_back({std::move(d.message), std::chrono::seconds(0)});
       continue;
     }
@@ -215,12 +216,14 @@ void on(self_ptr self, dead_letters_written& b) {
 }
 
 void end_undelivered(self_ptr self, const source_ptr& from, undelivered failed) {
-  if (failed.receipts.empty()) {
+  const auto& s = self->state;
+  const auto receipts = failed.take_receipts(
+      failed.dead.empty() ? dead_letter_count{} : letters_of(s), s.config.rule);
+  if (receipts.empty()) {
     ack(self, from, std::move(failed.discarded));
     return write_dead_letters(self, from, std::move(failed.dead));
   }
   ++self->state.reporting;
-  const auto receipts = std::exchange(failed.receipts, {});
   const auto held = std::make_shared<undelivered>(std::move(failed));
   self->state.config.commands.report(receipts,
                                      [to = caf::actor_cast<caf::actor>(self), from, held](bool ok) {
@@ -235,9 +238,8 @@ void on(self_ptr self, receipts_written& w) {
   for (size_t n = std::exchange(s.reporting_calls, 0); n > 0; --n) receive_next(self, s.from);
   if (w.ok) return end_undelivered(self, w.from, std::move(w.failed));
   set_state(self, "retrying", "a rule for receipts does not accept them now");
-  std::vector<queue_message> back = std::move(w.failed.discarded);
-  for (auto& d : w.failed.dead) back.push_back(std::move(d.message));
-  nack(self, w.from, give_back(std::move(back), s.config.rule));
+  nack(self, w.from, give_back(w.failed.take_returning(), s.config.rule));
+  write_dead_letters(self, w.from, std::move(w.failed.dead));
 }
 
 // --- receiving ---

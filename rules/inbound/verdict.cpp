@@ -38,15 +38,40 @@ std::chrono::milliseconds delay_of(const queue_message& m, const proto::Rule& r)
 
 }  // namespace
 
-void undelivered::add_receipt(const queue_message& m, const proto::Rule& r,
-                              failed_command::kind what, std::string_view reason) {
-  if (auto receipt = receipt_for(m, r, what, reason)) receipts.push_back(std::move(*receipt));
+void undelivered::discard(std::optional<failed_command> receipt, queue_message m) {
+  if (receipt) receipts.push_back(std::move(*receipt));
+  discarded.push_back(std::move(m));
 }
 
-void undelivered::add_dead(queue_message m, const proto::Rule& r, std::string reason,
-                           int64_t now_ms) {
+void undelivered::add_dead(std::optional<failed_command> receipt, queue_message m,
+                           const proto::Rule& r, std::string reason, int64_t now_ms) {
   auto letter = letter_of(m, r, std::move(reason), now_ms);
-  dead.push_back({std::move(m), std::move(letter)});
+  dead.push_back({std::move(m), std::move(letter), std::move(receipt)});
+}
+
+std::vector<failed_command> undelivered::take_receipts(dead_letter_count kept,
+                                                       const proto::Rule& r) {
+  std::vector<failed_command> all = std::exchange(receipts, {});
+  for (dead_delivery& d : dead) {
+    const bool fits = kept.has_room(r) || d.message.is_letter;
+    if (fits) kept.add(d.letter);
+    if (!d.receipt) continue;
+    if (!fits && d.message.attempt > 1 && d.message.attempt != inbound_attempts_max) continue;
+    all.push_back(std::move(*d.receipt));
+    d.receipt.reset();
+  }
+  return all;
+}
+
+std::vector<queue_message> undelivered::take_returning() {
+  std::vector<queue_message> back = std::exchange(discarded, {});
+  for (dead_delivery& d : std::exchange(dead, {})) {
+    if (d.message.attempt >= inbound_attempts_max)
+      dead.push_back(std::move(d));
+    else
+      back.push_back(std::move(d.message));
+  }
+  return back;
 }
 
 void check_body(queue_message& m, const proto::Rule& r) {
@@ -61,16 +86,16 @@ sorted_batch sort_out(std::vector<queue_message> messages, const proto::Rule& r,
   sorted_batch b;
   for (auto& m : messages) {
     if (expired(m, now_ms)) {
-      b.failed.add_receipt(m, r, failed_command::kind::expired, "");
-      b.failed.discarded.push_back(std::move(m));
+      auto receipt = receipt_for(m, r, failed_command::kind::expired, "");
+      b.failed.discard(std::move(receipt), std::move(m));
       continue;
     }
     check_body(m, r);
     auto mapped =
         m.unreadable.empty() ? from_queue(m, r.topic(), now_ms) : unmappable{m.unreadable};
     if (auto* fault = std::get_if<unmappable>(&mapped)) {
-      b.failed.add_receipt(m, r, failed_command::kind::invalid, fault->reason);
-      b.failed.add_dead(std::move(m), r, std::move(fault->reason), now_ms);
+      auto receipt = receipt_for(m, r, failed_command::kind::invalid, fault->reason);
+      b.failed.add_dead(std::move(receipt), std::move(m), r, std::move(fault->reason), now_ms);
     } else {
       b.inject.push_back(std::move(std::get<inbound_message>(mapped)));
       // A message for one client is never retained.
@@ -100,35 +125,37 @@ verdict judge(std::vector<queue_message> injected, const std::vector<injection>&
         ++v.refused;
         v.ack.push_back(std::move(m));
         break;
-      case injection::rejected:
+      case injection::rejected: {
         ++v.refused;
-        v.failed.add_receipt(m, r, failed_command::kind::dropped, "refused");
-        v.failed.add_dead(std::move(m), r,
+        auto receipt = receipt_for(m, r, failed_command::kind::dropped, "refused");
+        v.failed.add_dead(std::move(receipt), std::move(m), r,
                           "every receiver has refused it: its queue or spool is "
                           "full, or the message is too large",
                           now_ms);
         break;
-      case injection::no_receiver:
+      }
+      case injection::no_receiver: {
         ++v.no_receiver;
-        v.failed.add_receipt(m, r, failed_command::kind::dropped, "no_receiver");
+        auto receipt = receipt_for(m, r, failed_command::kind::dropped, "no_receiver");
         if (r.unroutable() == proto::Rule::ACK) {
-          v.failed.discarded.push_back(std::move(m));
+          v.failed.discard(std::move(receipt), std::move(m));
         } else {
-          v.failed.add_dead(std::move(m), r, "no device receives it", now_ms);
+          v.failed.add_dead(std::move(receipt), std::move(m), r, "no device receives it", now_ms);
         }
         break;
+      }
       case injection::invalid: {  // retries would only hold up the acknowledgements behind it
         constexpr const char* why =
             "its topic is not valid, or it exceeds "
             "limits.packet_bytes_max or limits.topic_bytes_max";
-        v.failed.add_receipt(m, r, failed_command::kind::invalid, why);
-        v.failed.add_dead(std::move(m), r, why, now_ms);
+        auto receipt = receipt_for(m, r, failed_command::kind::invalid, why);
+        v.failed.add_dead(std::move(receipt), std::move(m), r, why, now_ms);
         break;
       }
       case injection::refused:  // it has no receipt, since some receivers may have it
         ++v.refused;
         if (m.attempt >= inbound_attempts_max) {
-          v.failed.add_dead(std::move(m), r,
+          v.failed.add_dead(std::nullopt, std::move(m), r,
                             "refused " + std::to_string(inbound_attempts_max) + " times", now_ms);
         } else {
           auto delay = delay_of(m, r);

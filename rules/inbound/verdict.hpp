@@ -10,11 +10,12 @@
 // The rule acknowledges a delivery in four cases, and never earlier: a receiver has the
 // message, and each other one has it or has counted it as dropped; the message has expired; no
 // device takes it and the rule says unroutable: ack; or it is on the disk as a dead letter.
-// If it needs a receipt, that is stored first.
+// If it needs a receipt, that is stored first, or has failed inbound_attempts_max times.
 #pragma once
 
 #include <chrono>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -37,18 +38,25 @@ inline constexpr std::string_view unreadable_property = "dunlinUnreadable";
 struct dead_delivery {
   queue_message message;
   dead_letter letter;
+  std::optional<failed_command> receipt = {};  // that is still to be sent
 };
 
 // The deliveries that end without a receiver.
 struct undelivered {
-  std::vector<failed_command> receipts;
+  std::vector<failed_command> receipts;  // of the discarded ones
   std::vector<queue_message> discarded;  // to be acknowledged once the receipts are stored
   std::vector<dead_delivery> dead;       // the same, and once the letters are on disk
 
-  // With `commands: true`, if the message is point-to-point or has a command ID.
-  void add_receipt(const queue_message& m, const proto::Rule& r, failed_command::kind what,
-                   std::string_view reason);
-  void add_dead(queue_message m, const proto::Rule& r, std::string reason, int64_t now_ms);
+  void discard(std::optional<failed_command> receipt, queue_message m);
+  void add_dead(std::optional<failed_command> receipt, queue_message m, const proto::Rule& r,
+                std::string reason, int64_t now_ms);
+
+  // Those to send now. A message without room among the dead letters returns to the queue, so it
+  // has a receipt only at its first delivery, and before the queue gives up on it.
+  std::vector<failed_command> take_receipts(dead_letter_count kept, const proto::Rule& r);
+  // For when the receipts were not stored. Leaves the dead letters that the queue may not deliver
+  // again.
+  std::vector<queue_message> take_returning();
 };
 
 // Makes queue_message::unreadable and unreadable_property agree.

@@ -67,6 +67,7 @@ def test_a_reused_id_is_not_taken_for_the_earlier_command(deploy):
     for receipt in take_receipts(node, 3):
         assert (receipt["refusedCommandId"], receipt["state"]) == ("1", "invalid")
         assert "commandId" not in receipt
+        assert receipt["reason"].startswith("the client has a command with this ID")
     await_equal(lambda: [name for name, _ in invalid_events(node)], ["1"] * 3)
     await_rule(node, "down", deadLettersKept=3, lag=0)
     assert lamp.records() == earlier

@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from kit.api_keys import OPERATOR, VIEWER, with_keys
-from kit.deployment import POSTGRESQL, deployments
+from kit.deployment import POSTGRESQL, both_clusters, deployments
 from kit.mock_backends import MockWebhook
 from kit.node import await_equal, wait_until
 from kit.receipts import reload
@@ -65,6 +65,14 @@ def test_a_retry_waits_for_that_of_another_node_until_it_is_expelled(deploy, hoo
     first.kill9()
     wait_until(lambda: second.api.call("POST", LETTERS + "/retry", timeout=60)[0] == 200, 60)
     await_equal(hook.payloads, ["1"])
+
+
+@both_clusters
+def test_the_command_line_counts_the_letters_of_all_nodes(deploy, hook):
+    nodes = start(deploy, hook)
+    make_letters(nodes[:1], hook, ["a", "b"])
+    for node in nodes:
+        await_equal(lambda n=node: command(n, "dead-letters", "list").split()[-1], "2")
 
 
 def test_the_command_line_lists_searches_retries_and_deletes(deploy):

@@ -77,6 +77,10 @@ class InboundTest : public ::testing::Test {
     c.queue = queue_;
     c.store = store_;
     c.ingress = ingress_;
+    c.commands.report = [this](const std::vector<failed_command>& all, const auto& done) {
+      reported_.insert(reported_.end(), all.begin(), all.end());
+      done(stores_receipts_);
+    };
     c.wall_ms = [] { return int64_t{1'000'000}; };
     actor_ = spawn_inbound(system_, std::move(c));
     sched_.run();
@@ -139,6 +143,8 @@ class InboundTest : public ::testing::Test {
   std::shared_ptr<ingress_log> log_ = std::make_shared<ingress_log>();
   held_ingress_actor ingress_ = system_.spawn(held_ingress, log_);
   inbound_actor actor_;
+  std::vector<failed_command> reported_;
+  bool stores_receipts_ = true;
 };
 
 TEST_F(InboundTest, AcknowledgesWhatIsMetAndNeverBefore) {
@@ -261,6 +267,70 @@ TEST_F(InboundTest, WithFullDeadLettersItGivesTheMessageBackAndWaitsForRoom) {
   sched_.run();
   EXPECT_EQ(status().state, "running");
   EXPECT_EQ(queue_->waiting(), 1u);
+}
+
+TEST_F(InboundTest, ADeadLetterIsWrittenWithoutItsReceiptBeforeTheQueueGivesUp) {
+  rule_.set_commands(true);
+  stores_receipts_ = false;
+  start();
+  give({message("1", inbound_attempts_max - 1, {{"dunlinCommandId", "a"}}),
+        message("2", inbound_attempts_max, {{"dunlinCommandId", "b"}})});
+  answer({injection::invalid, injection::invalid});
+  settle_spool();
+  EXPECT_EQ(reported_.size(), 2u);
+  EXPECT_EQ(store_->count_dead_letters("in").messages, 1u);
+  EXPECT_EQ(acked(), list{"2"});
+  ASSERT_EQ(queue_->nacks.size(), 1u);
+  EXPECT_EQ(queue_->nacks[0].message.receipt, "1");
+}
+
+TEST_F(InboundTest, ARedeliveryThatReachesNobodyIsUnconfirmed) {
+  using kind = failed_command::kind;
+  rule_.set_commands(true);
+  start();
+  const property id{"dunlinCommandId", "a"};
+  for (const uint32_t attempt : {1u, 2u}) {
+    auto late = message("1", attempt, {id, {"mqtt5MsgExpireInterval", "1"}});
+    late.born_ms = 1;
+    give({late, message("2", attempt, {id}), message("3", attempt, {id})});
+    answer({injection::no_receiver, injection::rejected});
+    settle_spool();
+  }
+  std::vector<std::pair<kind, std::string>> got;
+  for (const failed_command& f : reported_) got.emplace_back(f.what, f.reason);
+  const decltype(got) expected{{kind::expired, ""},
+                               {kind::dropped, "no_receiver"},
+                               {kind::dropped, "refused"},
+                               {kind::unconfirmed, "expired"},
+                               {kind::unconfirmed, "no_receiver"},
+                               {kind::unconfirmed, "refused"}};
+  EXPECT_EQ(got, expected);
+}
+
+TEST_F(InboundTest, RedeliveriesAddNoReceiptsWhileTheDeadLettersAreFull) {
+  rule_.set_commands(true);
+  rule_.set_dead_letters_max(1);
+  start();
+  const auto deliver = [this](uint32_t attempt) {
+    give({message("2", attempt, {{"dunlinCommandId", "a"}})});
+    answer({injection::invalid});
+    settle_spool();
+  };
+  give({message("1")});
+  answer({injection::invalid});
+  for (const uint32_t attempt : {1u, 2u, 3u}) {
+    deliver(attempt);
+    EXPECT_EQ(reported_.size(), 1u);
+    EXPECT_EQ(queue_->nacks.size(), attempt);
+  }
+  store_->remove_dead_letters("in", 1, store_->count_dead_letters("in"),
+                              [](const absl::Status&) {});
+  settle_spool();
+  sched_.advance_time(1s);
+  sched_.run();
+  deliver(4);
+  EXPECT_EQ(reported_.size(), 2u) << "the rule cannot know that the first one was stored";
+  EXPECT_EQ(acked(), (list{"1", "2"}));
 }
 
 TEST_F(InboundTest, NoReceiverIsAcknowledgedWhenTheRuleSaysSo) {
