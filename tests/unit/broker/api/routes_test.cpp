@@ -97,7 +97,7 @@ class RoutesTest : public ::testing::Test {
     provider_->metrics = [](const auto& all, const auto& cluster) {
       return "rules " + std::to_string(all.size()) + (cluster ? " " + cluster->name : "") + "\n";
     };
-    provider_->dead_letters = [this](const std::string& rule, const auto& query, auto done) {
+    provider_->dead_letters = [this](const std::string& rule, const auto& query, const auto& done) {
       if (rule != "r") return done(absl::NotFoundError("there is no rule"));
       asked_max_ = query.most;
       done(rules::dead_letter_page{letters_});

@@ -297,6 +297,7 @@ TEST_F(InboundTest, ARedeliveryThatReachesNobodyIsUnconfirmed) {
     settle_spool();
   }
   std::vector<std::pair<kind, std::string>> got;
+  got.reserve(reported_.size());
   for (const failed_command& f : reported_) got.emplace_back(f.what, f.reason);
   const decltype(got) expected{{kind::expired, ""},
                                {kind::dropped, "no_receiver"},
