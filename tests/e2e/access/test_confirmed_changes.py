@@ -124,6 +124,12 @@ def changes(node, other, folder):
         ),
         "POST /users/{name}/purge": Change("/users/purged/purge", None, "/users/purged", gone),
         "POST /import/users": Change("/import/users", users, "/users/imported", "status 200"),
+        "POST /import/devices": Change(
+            "/import/devices",
+            {"devices": [{"clientId": "imported", "key": "k", "secret": "s"}]},
+            "/devices/imported",
+            "status 200",
+        ),
         "POST /catalog/items": Change("/catalog/items", page, "/users/restored", "status 200"),
         "POST /tokens/revoke": Change(
             "/tokens/revoke", revoked, "/tokens/check", '"revoked"', revoked
