@@ -87,6 +87,35 @@ def test_many_clients_share_calls_of_every_kind(database, make_node, hook):
         client.close()
 
 
+def test_claims_start_four_times_in_an_interval_and_releases_once(database, make_node):
+    node = make_node(database.config(batch_interval_ms=400))
+    database.sql("""CREATE TABLE public.calls(kind text, began timestamptz, UNIQUE (kind, began));
+        CREATE FUNCTION public.note() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER AS $$ BEGIN
+          INSERT INTO public.calls VALUES (TG_OP, now()) ON CONFLICT DO NOTHING;
+          RETURN NULL; END $$;
+        CREATE TRIGGER note AFTER INSERT OR DELETE ON dunlin.session
+          FOR EACH ROW EXECUTE FUNCTION public.note()""")
+    threads, rounds = 16, 40
+
+    def visit(thread):
+        for n in range(rounds):
+            clean(node, f"d{thread}-{n}").disconnect()
+
+    began = time.monotonic()
+    with ThreadPoolExecutor(threads) as pool:
+        list(pool.map(visit, range(threads)))
+    intervals = (time.monotonic() - began) / 0.4
+    count = "SELECT count(*) FROM public.calls WHERE kind = "
+    claims, releases = (int(database.sql(f"{count} '{kind}'")) for kind in ("INSERT", "DELETE"))
+    assert claims <= 30 + 4 * intervals  # the first clients and the tokens are free
+    assert releases <= 30 + intervals + threads * rounds / 32  # so is a full batch
+    # With one batch in each interval, ten would take four seconds once the tokens are gone.
+    fastest = """SELECT extract(epoch FROM min(ten)) FROM (
+        SELECT began - lag(began, 10) OVER (ORDER BY began) AS ten FROM public.calls
+        WHERE kind = 'INSERT' ORDER BY began DESC LIMIT 10) last"""
+    assert float(database.sql(fastest)) < 3
+
+
 def test_the_heartbeats_of_a_route_barrier_slow_down_and_end_with_it(database, make_cluster):
     first, second = make_cluster(2, database.config()).nodes
     client = stored(first, "s")

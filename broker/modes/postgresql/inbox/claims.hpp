@@ -62,6 +62,8 @@ class claims {
       .least = postgresql::sql_constant("batch_sessions_min"), .most = batch_max, .added_ms = 400};
   // So many sessions cost the database more than their call does, and do not wait for more.
   static constexpr size_t full_batch = 32;
+  // A client waits for its claim. A release that anybody waits for is not paced.
+  static constexpr uint32_t claims_per_interval = 4;
   static constexpr uint64_t sweep_interval_ms = 1000;
 
   struct entry {
@@ -100,7 +102,7 @@ class claims {
   absl::flat_hash_set<key> blocked_;
   std::vector<key> to_load_;
   std::vector<release_request> to_release_;
-  paced_call claim_pace_{co_}, release_pace_{co_};
+  paced_call claim_pace_{co_, claims_per_interval}, release_pace_{co_};
   // One batch of each is under way, on the same connection. So they alternate.
   net::concurrency_limit claim_limit_{batch_bounds}, release_limit_{batch_bounds};
   uint64_t last_reply_ms_ = 0;

@@ -5,18 +5,22 @@
 namespace dunlin::inbox {
 
 bool paced_call::try_start(size_t requests, bool is_urgent) {
-  return is_due(
-      pacer_.try_start(batch_of(requests, is_urgent), wall_ms(), co_.shared().batch_interval_ms));
+  return is_due(pacer_.try_start(batch_of(requests, is_urgent), wall_ms(), interval_ms()));
 }
 
 bool paced_call::could_start() {
-  return is_due(pacer_.wait_ms(batch_of(0, false), wall_ms(), co_.shared().batch_interval_ms));
+  return is_due(pacer_.wait_ms(batch_of(0, false), wall_ms(), interval_ms()));
 }
 
 batch_pacer::batch paced_call::batch_of(size_t requests, bool is_urgent) const {
   return {.requests = requests,
           .is_quiet = co_.has_few_clients(),
           .is_urgent = is_urgent || co_.node().draining};
+}
+
+// Rounded up, because 0 turns the pacing off.
+uint64_t paced_call::interval_ms() const {
+  return (co_.shared().batch_interval_ms + per_interval_ - 1) / per_interval_;
 }
 
 uint64_t paced_call::wall_ms() const {

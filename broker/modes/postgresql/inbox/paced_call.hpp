@@ -10,7 +10,9 @@ namespace dunlin::inbox {
 
 class paced_call {
  public:
-  explicit paced_call(coordinator& c) : co_(c) {}
+  // So many batches may start in each store.postgresql.batch_interval_ms.
+  explicit paced_call(coordinator& c, uint32_t per_interval = 1)
+      : co_(c), per_interval_(per_interval) {}
 
   // False: the batch has to wait, and the coordinator flushes its parts again when it may start.
   bool try_start(size_t requests, bool is_urgent);
@@ -19,10 +21,12 @@ class paced_call {
 
  private:
   batch_pacer::batch batch_of(size_t requests, bool is_urgent) const;
+  uint64_t interval_ms() const;
   uint64_t wall_ms() const;
   bool is_due(uint64_t wait_ms);
 
   coordinator& co_;
+  const uint32_t per_interval_;
   batch_pacer pacer_;
   bool has_timer_ = false;
 };
