@@ -192,11 +192,96 @@ TEST_F(LockedRowSim, OthersGetTheMessageFirstAndThePubackWaitsForTheSecondCall) 
   EXPECT_EQ(publisher_.take_packets().size(), 2u);
 }
 
-TEST_F(LockedRowSim, ACallWithAReceiptSkipsNothing) {
+TEST_F(LockedRowSim, ACallWhoseRowsAllHaveAReceiptSkipsNothing) {
   publisher_.publish("all", "once", 2);
   n_.advance(1000);
   EXPECT_EQ(locked_.payloads(), "once");
   EXPECT_TRUE(std::ranges::none_of(appends_, &inbox::append_request::skips_locked));
+}
+
+// A broadcast shares an append with what its sender publishes before write_first_call().
+class SecondCallSim : public LockedRowSim {
+ protected:
+  SecondCallSim() {
+    n_.advance(1000);
+    begin_backlog();
+    sender_.publish("all", "broadcast", 1);
+  }
+  void write_first_call() {
+    tables().on_append = [this](const inbox::append_request& r) {
+      if (r.skips_locked) holds_requests() = true;
+    };
+    n_.advance(100);
+    holds_requests() = false;
+    n_.advance(800);
+    tables().on_append = nullptr;
+    EXPECT_EQ(other_.payloads(), "broadcast");
+  }
+  // The second call never arrives. Returns when the node's sessions have been swept.
+  void crash() {
+    n_.kill(0);
+    n_.db().of(0).discard_calls();
+    n_.advance(20'000);
+  }
+
+  client& exact_ = join("exact", "once", 2);
+  client& worker_ = join("worker", "$share/g/jobs");
+  client& sender_ =
+      n_.connect(0, "sender",
+                 {.clean = false, .expiry_s = 3600, .will = mqtt::will_message{"once", "will", 2}});
+};
+
+TEST_F(SecondCallSim, AGroupGetsItsMessagesInOrderBeforeAnyPuback) {
+  for (const char* job : {"1", "2"}) sender_.publish("jobs", job, 1);
+  write_first_call();
+  sender_.publish("jobs", "3", 1);
+  n_.advance(200);
+  EXPECT_EQ(worker_.payloads(), "");
+  EXPECT_EQ(sender_.take(), "");
+  write_backlog();
+  EXPECT_EQ(worker_.payloads(), "1 2 3");
+  EXPECT_EQ(sender_.take_packets().size(), 4u);
+}
+
+TEST_F(SecondCallSim, AQueueWithAQos2MessageWaitsWholeForTheReceipt) {
+  sender_.publish("once", "1", 1);
+  sender_.publish("once", "2", 2);
+  sender_.publish("once", "3", 1);
+  write_first_call();
+  EXPECT_EQ(exact_.payloads(), "");
+  EXPECT_EQ(sender_.take(), "");
+  write_backlog();
+  EXPECT_EQ(exact_.payloads(), "1 2 3");
+}
+
+TEST_F(SecondCallSim, Qos2ArrivesOnceAfterACrashBetweenTheCalls) {
+  const uint16_t id = sender_.publish("once", "x", 2);
+  write_first_call();
+  crash();
+  n_.connect(1, "sender", persistent_)
+      .send_publish({.topic = "once", .payload = "x", .packet_id = id, .qos = 2, .dup = true});
+  n_.advance(1000);
+  EXPECT_EQ(exact_.payloads(), "will x");
+}
+
+TEST_F(SecondCallSim, AWillArrivesOnceAfterACrashBetweenTheCalls) {
+  sender_.lose();
+  write_first_call();
+  EXPECT_EQ(exact_.payloads(), "");
+  crash();
+  EXPECT_EQ(exact_.payloads(), "will");
+}
+
+TEST_F(SecondCallSim, AWillArrivesOnceAfterACrashBehindTheSecondCall) {
+  sender_.lose();
+  write_first_call();
+  EXPECT_EQ(exact_.payloads(), "");
+  n_.kill(0);
+  holds_requests() = false;
+  n_.advance(1000);
+  EXPECT_EQ(exact_.payloads(), "will");
+  n_.advance(20'000);
+  EXPECT_EQ(exact_.payloads(), "");
 }
 
 }  // namespace

@@ -100,11 +100,19 @@ class simulation {
   void step(uint64_t ms) {
     // A node that starts turns the log off. One that loses its database is expected to log errors.
     if (!nodes_.has_database()) log::configure(log::level::error, log::format::text);
+    if (nodes_.has_database() && random_.seed() % 2 == 0) split_appends();
     nodes_.set_step(ms);
     nodes_.advance(ms);
     faults_.work();
     devices_.work();
     if (schedule_ == schedule::single_node && nodes_.runs(0)) nodes_.run_some_turns(0);
+  }
+
+  // As with large appends, one of whose rows another node has locked.
+  void split_appends() {
+    for (size_t i = 0; i < nodes_.size(); ++i)
+      if (nodes_.runs(i)) nodes_[i].split_all_appends();
+    nodes_.db().tables().locked = {postgresql::key_of("s" + std::to_string(random_.below(5)))};
   }
 
   // Until the faults are long over, and nothing has happened for a while.

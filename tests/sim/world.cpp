@@ -109,6 +109,8 @@ void world::pace_batches() {
   });
 }
 
+void world::split_all_appends() { inboxes_->skipping_rows_min = 1; }
+
 void world::make_reactors(const proto::Limits& limits, size_t reactors, bool clustered) {
   log::configure(log::level::off, log::format::text);
   system_.await_actors_before_shutdown(false);

@@ -102,6 +102,8 @@ class world {
   uint64_t now_ms() const { return now_ms_; }
   // For the next half second, batches for the database wait as on a node with many active clients.
   void pace_batches();
+  // From now on, even the smallest append skips locked rows, and leaves a part to a second call.
+  void split_all_appends();
 
  private:
   struct config : caf::actor_system_config {

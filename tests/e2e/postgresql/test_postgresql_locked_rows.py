@@ -1,4 +1,4 @@
-"""A large append skips the rows that are locked, and writes them in a second call."""
+"""A large append leaves locked rows, groups and QoS 2 receipts to a second call."""
 
 import contextlib
 import os
@@ -9,6 +9,7 @@ from kit.node import wait_until
 from kit.postgresql_nodes import member
 from kit.postgresql_tables import copy_session, dropped
 from kit.sessions import clean, offline, stored
+from kit.wire import publish
 
 pytestmark = pytest.mark.dunlin
 COPIES = 600
@@ -131,6 +132,82 @@ def test_a_lost_connection_repeats_only_the_second_call(database, make_node):
         await_second_call(database)
         link.reset()
     assert_written_once(database, node, publisher)
+
+
+def publish_with_broadcast(publisher, topic, payloads, qos):
+    """In one write, so that they share an append. The broadcast has the packet identifier 1."""
+    messages = [("all", b"broadcast", 1), *((topic, payload, qos) for payload in payloads)]
+    publisher.send(b"".join(publish(t, p, 5, q, publisher.next_pid()) for t, p, q in messages))
+
+
+def length(database, client_id):
+    """Of a session's queue, or with None of the group's."""
+    name = f"= '{client_id}'" if client_id else "IS NULL"
+    return int(database.sql(f"SELECT messages FROM dunlin.session WHERE client_id {name}"))
+
+
+@pytest.mark.parametrize("program", [None, RELEASED][: 1 + bool(RELEASED)])
+def test_a_connected_worker_gets_the_messages_of_the_second_call_in_order(
+    database, make_node, program
+):
+    near = member(make_node, "n1", database.config()).await_ready()
+    far = member(make_node, "n2", database.config(), program).await_ready()
+    make_audience(database, near)
+    worker, publisher = stored(far, "worker"), clean(near, "p")
+    worker.subscribe("$share/g/jobs", 1)
+    jobs = [b"%d" % n for n in range(20)]
+    with locked_row(database):
+        publish_with_broadcast(publisher, "jobs", jobs[:10], 1)
+        await_second_call(database)
+        publish_with_broadcast(publisher, "jobs", jobs[10:], 1)
+        publisher.ping()
+        worker.ping()
+    assert [publisher.expect("puback").reason for _ in range(22)] == [0] * 22
+    assert [worker.take().payload for _ in jobs] == jobs
+
+
+@pytest.mark.parametrize("drops", [False, True])
+def test_a_group_that_the_second_call_fills(database, make_node, drops):
+    group = {"group": "g", "filters": ["jobs"], "queue_messages_max": 10}
+    group |= {"when_blocked": "drop"} if drops else {}
+    node = make_node(database.config() | {"topics": {"shared_groups": [group]}})
+    offline(node, "observer", "jobs")
+    make_audience(database, node)
+    publisher = clean(node, "p")
+    with locked_row(database):
+        publish_with_broadcast(publisher, "jobs", [b"job"] * 12, 1)
+        await_second_call(database)
+    assert [publisher.expect("puback").reason for _ in range(13)] == [0] * 13
+    assert (length(database, None), dropped(node)) == ((10, 2) if drops else (12, 0))
+    if not drops:
+        wait_until(lambda: publisher.publish_acked("jobs", "job") == 0x97, what="a refusal")
+        assert length(database, "observer") == length(database, None)
+
+
+@pytest.mark.parametrize("fault", ["crash", "crash-and-commit", "lost-connection"])
+def test_qos_2_arrives_once_after_a_fault_between_the_calls(database, make_node, fault):
+    link = database.link()
+    node = make_node(link.config(lease_ms=2000))
+    offline(node, "exact", "once", 2)
+    make_audience(database, node)
+    publisher = stored(node, "p")
+    with locked_row(database):
+        publish_with_broadcast(publisher, "once", [b"x"], 2)
+        await_second_call(database)
+        publisher.ping()
+        assert length(database, "exact") == 0
+        assert database.sql("SELECT count(*) FROM dunlin.received") == "0"
+        if fault == "lost-connection":
+            link.reset()
+        else:
+            node.kill9()
+        if fault == "crash":
+            database.sql(f"SELECT pg_terminate_backend(pid, 10000) FROM ({WAITING}) w")
+    if fault == "lost-connection":
+        assert publisher.expect("puback", 60).reason == publisher.expect("pubrec").reason == 0
+    else:
+        assert stored(node.start(), "p").publish_acked("once", "x", 2, pid=2, dup=True) == 0
+    assert length(database, "exact") == 1
 
 
 @pytest.mark.part(name="faults")

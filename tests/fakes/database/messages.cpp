@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <cstdlib>
 
+#include "base/invariant.hpp"
 #include "tests/fakes/database/tables.hpp"
 
 namespace dunlin::fakes {
@@ -162,6 +163,8 @@ void tables::append_to_groups(const inbox::append_request& r, inbox::append_resu
 inbox::append_result tables::append(int32_t n, const inbox::append_request& r) {
   inbox::append_result result;
   std::map<int32_t, letter> letters;
+  // The SQL would lock all rows for a group, and store a receipt without its skipped chunks.
+  DUNLIN_INVARIANT(!r.skips_locked || (r.groups.empty() && r.receipts.empty()));
   if (on_append) on_append(r);
   room_ = room_of_queues(r.limits);
   for (size_t i = 0; i < r.queues.size(); ++i) {

@@ -52,12 +52,14 @@ void append_builder::pack(queue_change& c, const core::delivery& d, bool shares_
   c.expires_ms = std::max(c.expires_ms, expiry_of(*d.msg, offset_ms_));
 }
 
-void append_builder::add(const key& id, int64_t queue, const core::delivery& d, size_t receivers) {
+void append_builder::add(const key& id, int64_t queue, const core::delivery& d, size_t receivers,
+                         bool has_receipt) {
   // Below these sizes a copy costs less than the reference and its index entry.
   constexpr size_t body_bytes_min = 512, saved_bytes_min = 256 << 10;
   const size_t size = d.msg->bytes().size();
-  pack(change_of(id, queue), d,
-       size >= body_bytes_min && size * (receivers - 1) >= saved_bytes_min);
+  queue_change& c = change_of(id, queue);
+  c.has_receipt = c.has_receipt || has_receipt;
+  pack(c, d, size >= body_bytes_min && size * (receivers - 1) >= saved_bytes_min);
 }
 
 bool append_builder::is_complete(int64_t queue, const share& most) const {

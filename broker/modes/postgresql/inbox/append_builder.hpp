@@ -20,7 +20,8 @@ class append_builder {
   explicit append_builder(int64_t offset_ms) : offset_ms_(offset_ms) {}
 
   // With many `receivers`, a large message is stored once for all of them. It must outlive this.
-  void add(const key& id, int64_t queue, const core::delivery& d, size_t receivers = 1);
+  void add(const key& id, int64_t queue, const core::delivery& d, size_t receivers = 1,
+           bool has_receipt = false);
   // What one call may add to one queue or group.
   struct share {
     uint64_t messages = 0, bytes = 0;

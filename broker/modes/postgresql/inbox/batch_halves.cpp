@@ -81,17 +81,28 @@ std::pair<append_request, append_request> halves_of(const append_request& r) {
   return {std::move(front), std::move(back)};
 }
 
-append_request skipped_part(const append_request& r, const std::vector<int64_t>& skipped) {
+append_request split_off_second(append_request& first) {
+  first.skips_locked = true;
+  append_request second{.groups = std::exchange(first.groups, {}),
+                        .receipts = std::exchange(first.receipts, {})};
+  for (queue_change& c : first.queues)
+    if (c.has_receipt) second.queues.push_back(std::move(c));
+  std::erase_if(first.queues, [](const queue_change& c) { return c.has_receipt; });
+  return second;
+}
+
+void add_skipped(append_request& second, const append_request& first,
+                 const std::vector<int64_t>& skipped) {
   const absl::flat_hash_set<int64_t> queues(skipped.begin(), skipped.end());
-  append_request rest{.bodies = r.bodies, .limits = r.limits};
-  rest.limits.incoming_bytes = 0;  // the other packs and all bodies count as queued by then
-  for (const queue_change& c : r.queues) {
-    if (!queues.contains(c.queue)) continue;
-    rest.queues.push_back(c);
-    rest.limits.incoming_bytes += c.pack.size();
-  }
-  drop_unused_bodies(rest);
-  return rest;
+  for (const queue_change& c : first.queues)
+    if (queues.contains(c.queue)) second.queues.push_back(c);
+  std::ranges::sort(second.queues, {}, &queue_change::id);
+  second.bodies = first.bodies;
+  drop_unused_bodies(second);
+  second.limits = first.limits;
+  second.limits.incoming_bytes = 0;  // the other packs and all bodies count as queued by then
+  for (const auto* changes : {&second.queues, &second.groups})
+    for (const queue_change& c : *changes) second.limits.incoming_bytes += c.pack.size();
 }
 
 void join_results(const std::vector<owner_drops>& front, settled_drops& result,

@@ -43,13 +43,12 @@ std::pair<poll_request, poll_request> halves_of(const poll_request& r);
 // say which inboxes have each QoS 2 message and will.
 std::pair<append_request, append_request> halves_of(const append_request& r);
 
-// Whether the changes of any sessions may commit after the others. A receipt must commit with its
-// chunks, and a group is locked among the sessions.
-inline bool may_commit_in_any_order(const append_request& r) {
-  return r.receipts.empty() && r.groups.empty();
-}
-// What is left of `r` after a call that has skipped these queues. It skips none itself.
-append_request skipped_part(const append_request& r, const std::vector<int64_t>& skipped);
+// Makes `first` skip locked rows, and moves what such a call cannot write into the result, which is
+// for a second call. A receipt must commit with its chunks, and a group is locked among sessions.
+append_request split_off_second(append_request& first);
+// Adds the queues that the call of `first` has skipped.
+void add_skipped(append_request& second, const append_request& first,
+                 const std::vector<int64_t>& skipped);
 
 // `result` is that of `front`, and becomes that of the whole batch.
 template <class Batch, class T>

@@ -63,6 +63,9 @@ struct service {
   uint32_t batch_interval_ms = 0, ack_interval_ms = 0;
   uint64_t bytes_max = 0;
   bool is_bytes_max_set = false;  // explicitly, and above 0
+  // If fewer rows of an append can go first, waiting for locked ones costs less than a second
+  // commit. Only simulations change it.
+  size_t skipping_rows_min = 500;
 
   queue_limits limits(const settings& in_force) const;
 

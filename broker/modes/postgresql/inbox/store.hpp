@@ -203,6 +203,7 @@ struct queue_change {
   uint32_t body = 0;  // `pack` goes on with append_request::bodies[body - 1]; 0: with nothing
   // Of a group's message: equal values go to the same member. None: to whichever has room.
   std::optional<int64_t> affinity = {};
+  bool has_receipt = false;  // one of its messages does, so it must commit with the receipts
 };
 // The affinity that selects the member that has been connected longest.
 inline constexpr int64_t oldest_member = -1;
@@ -246,7 +247,7 @@ struct append_request {
   std::vector<receipt_change> receipts = {};
   std::vector<int64_t> read_mail = {};  // is deleted
   queue_limits limits = {};
-  bool skips_locked = false;  // see append_result::skipped
+  bool skips_locked = false;  // see append_result::skipped; only without groups and receipts
 };
 // A connected session or a group that is over half of a limit.
 struct queue_progress {

@@ -159,25 +159,29 @@ void writer::send_append() {
   request->limits = limits();
   request->limits.incoming_bytes = incoming_bytes;
   if (!request->groups.empty()) request->limits.blocking_groups = group_gates_.ids();
-  request->skips_locked =
-      request->queues.size() >= skipping_rows_min && may_commit_in_any_order(*request);
+  const auto first_rows =
+      static_cast<size_t>(std::ranges::count(request->queues, false, &queue_change::has_receipt));
+  append_request second;
+  if (first_rows >= co_.shared().skipping_rows_min) second = split_off_second(*request);
   appending_ = true;
-  send_part(std::move(request), {}, std::move(complete));
+  send_part(std::move(request), std::move(second), {}, std::move(complete));
 }
 
 // Large calls of two nodes nearly always have a session in common. If one waited for that row, they
 // would run in turn. So a second call writes such rows, before any job ends or another call begins.
-void writer::send_part(std::shared_ptr<const append_request> request, append_result earlier,
-                       std::vector<job> jobs) {
-  auto committed = [this, request, all = std::move(earlier),
+void writer::send_part(std::shared_ptr<const append_request> request, append_request second,
+                       append_result earlier, std::vector<job> jobs) {
+  auto committed = [this, request, rest = std::move(second), all = std::move(earlier),
                     jobs = std::move(jobs)](append_result result) mutable {
     announce(*request, result);
     group_gates_.committed(*request);
     const std::vector<int64_t> skipped = std::exchange(result.skipped, {});
     join_outcomes(all, std::move(result));
-    if (skipped.empty()) return appended(all, std::move(jobs));
-    send_part(std::make_shared<const append_request>(skipped_part(*request, skipped)),
-              std::move(all), std::move(jobs));
+    if (skipped.empty() && rest.queues.empty() && rest.groups.empty() && rest.receipts.empty())
+      return appended(all, std::move(jobs));
+    add_skipped(rest, *request, skipped);
+    send_part(std::make_shared<const append_request>(std::move(rest)), {}, std::move(all),
+              std::move(jobs));
   };
   co_.store().append(std::move(request), co_.reply<append_result>(std::move(committed)));
 }

@@ -63,8 +63,6 @@ class writer {
   // For one call; one turn adds about half of it.
   static constexpr size_t rows_max = 2000, bytes_max = 4 << 20, lookups_max = 4000;
   static constexpr size_t fan_out_min = 16;  // receivers
-  // A smaller call waits for locked rows, which costs less than a second commit.
-  static constexpr size_t skipping_rows_min = 500;
 
   // How far one message has been written.
   struct placing {
@@ -142,8 +140,8 @@ class writer {
   void charge(std::vector<job>& jobs);
 
   void send_append();
-  void send_part(std::shared_ptr<const append_request> request, append_result earlier,
-                 std::vector<job> jobs);
+  void send_part(std::shared_ptr<const append_request> request, append_request second,
+                 append_result earlier, std::vector<job> jobs);
   void announce(const append_request& request, const append_result& result);
   void appended(const append_result& result, std::vector<job> jobs);
   void throttle(std::vector<job>& jobs, const std::vector<int64_t>& crowded);

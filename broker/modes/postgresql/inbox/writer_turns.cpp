@@ -56,7 +56,8 @@ struct writer::turn {
   size_t rows_end = 0, bytes_end = 0;  // of `call`
   // This receiver lacks an earlier message, so later ones go only to the receivers before it.
   std::optional<key> bound = {};
-  size_t receiver_count = 0, added = 0;  // of the present message
+  size_t receiver_count = 0, added = 0;  // of the present message, as the next one
+  bool has_receipt = false;
   bool has_added = false, is_over = false;
   std::optional<key> held_by = {};
   bool needs_pages = false;
@@ -182,6 +183,7 @@ void writer::add_item(job& j, size_t index, turn& t) {
       if (const auto had = from->inherited.find(item.qos2_id); had != from->inherited.end())
         p.through = std::max(p.through, had->second);
     }
+  t.has_receipt = from != nullptr;
 
   const key before = p.through;
   receiver_walk walk(to, before);
@@ -248,7 +250,7 @@ void writer::add_delivery(const job& j, const publish_item& item, const subscrib
     return b.add_to_group(s.id, s.queue, d, affinity_of(co_.node(), s.group, item, j.batch.from));
   if (co_.node().observer && mqtt::has_message_id(item.msg->properties()))
     drops_.observe({item.msg, s.id, s.queue, b.count_of(s.queue)});
-  b.add(s.id, s.queue, d, t.receiver_count);
+  b.add(s.id, s.queue, d, t.receiver_count, t.has_receipt);
 }
 
 void writer::add_session_write(const session_write& w, append_builder& b) {

@@ -102,6 +102,7 @@ END $$;
 -- With `skips_locked`, it leaves out the rows that another transaction seems to hold. FOR UPDATE SKIP
 -- LOCKED would write a WAL record for every row, so it looks at `xmax`, the last transaction that has
 -- locked the row. If that guess is wrong, the call waits for a row, or the node sends one again.
+-- Such a call has no groups and no receipts (split_off_second() in batch_halves.hpp).
 --
 -- Returns the expired and the dropped messages; how many clients and groups have lost some, and of the
 -- last one whether it is connected and its name; the number of crowded queues, and these; the same for the ids of

@@ -38,11 +38,12 @@ TEST(BatchHalves, EachHalfHasOnlyItsBodiesAndResultsReferToTheWhole) {
 }
 
 TEST(BatchHalves, TheSkippedPartHasOnlyItsQueuesAndTheirBodies) {
-  append_request r{.bodies = {"a", "b"}, .read_mail = {7}, .skips_locked = true};
+  append_request r{.bodies = {"a", "b"}, .read_mail = {7}};
   r.queues = {{.id = {1}, .queue = 30, .pack = "12", .done = {.acked = 5}},
               {.id = {2}, .queue = 20, .pack = "3456", .body = 1},
               {.id = {3}, .queue = 10, .pack = "7", .body = 2}};
-  const append_request rest = skipped_part(r, {10, 30});
+  append_request rest = split_off_second(r);
+  add_skipped(rest, r, {10, 30});
   ASSERT_EQ(rest.queues.size(), 2u);
   EXPECT_EQ(rest.queues[0].done.acked, 5u);
   EXPECT_EQ(rest.queues[1].body, 1u);
@@ -50,6 +51,28 @@ TEST(BatchHalves, TheSkippedPartHasOnlyItsQueuesAndTheirBodies) {
   EXPECT_EQ(rest.limits.incoming_bytes, 3u);
   EXPECT_TRUE(rest.read_mail.empty());
   EXPECT_FALSE(rest.skips_locked);
+}
+
+TEST(BatchHalves, TheSecondCallHasTheGroupsAndTheReceiptsWithTheirQueuesInLockOrder) {
+  append_request first{.bodies = {"a", "b"}, .limits = {.blocking_groups = {key{9}}}};
+  first.queues = {{.id = {1}, .queue = 10, .pack = "1"},
+                  {.id = {2}, .queue = 20, .pack = "22", .body = 2, .has_receipt = true},
+                  {.id = {3}, .queue = 30, .pack = "333", .body = 1}};
+  first.groups = {{.id = {9}, .pack = "older"}, {.id = {9}, .pack = "new"}};
+  first.receipts = {{5, 1, last_key}};
+  append_request second = split_off_second(first);
+  EXPECT_TRUE(first.skips_locked && first.groups.empty() && first.receipts.empty());
+  ASSERT_EQ(first.queues.size(), 2u);
+  EXPECT_EQ(first.bodies.at(first.queues[1].body - 1), "a");
+  add_skipped(second, first, {10});
+  ASSERT_EQ(second.queues.size(), 2u);
+  EXPECT_EQ(second.queues[0].pack, "1");
+  EXPECT_EQ(second.bodies.at(second.queues[1].body - 1), "b");
+  ASSERT_EQ(second.groups.size(), 2u);
+  EXPECT_EQ(second.groups[0].pack, "older");
+  EXPECT_EQ(second.receipts.size(), 1u);
+  EXPECT_EQ(second.limits.incoming_bytes, 11u);
+  EXPECT_EQ(second.limits.blocking_groups, std::vector<key>{key{9}});
 }
 
 TEST(BatchHalves, AMatchKeepsFiltersBeforeClients) {

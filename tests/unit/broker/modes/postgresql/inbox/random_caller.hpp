@@ -300,7 +300,6 @@ class random_caller {
     r->limits.incoming_bytes = random_.below(10);
     r->limits.grace_ms = random_.one_in(4) ? 0 : 2'000'000'000;  // PostgreSQL's clock is real
     r->read_mail = me().read_mail;
-    r->skips_locked = messages_ % 2 == 0;  // nothing is locked
     for (const auto& [id, queue] : known_queues_) {
       if (!me().owned.contains(id) && random_.one_in(2)) continue;
       const auto count = static_cast<uint32_t>(random_.below(4));
@@ -318,6 +317,8 @@ class random_caller {
       }
       r->queues.push_back(std::move(c));
     }
+    // Nothing is locked.
+    r->skips_locked = messages_ % 2 == 0 && r->groups.empty() && r->receipts.empty();
     // A new field fails to compile here. Only the log uses `losers`, and only containing_store
     // sets `omitted`.
     const auto [appended, expired, dropped, losers, omitted, short_of_room, crowded, lagging, mail,
