@@ -24,6 +24,7 @@ spec:
       shared_buffers: 1GB
       min_wal_size: 1GB         # creating a WAL segment delays all commits
       max_wal_size: 4GB
+      autovacuum_naptime: 1s    # large messages reuse the space of delivered ones
       max_slot_wal_keep_size: 10GB  # a lost standby must not fill the disk of the primary
       hot_standby_feedback: "off"   # a long query on a standby would block vacuum on the primary
   resources:

@@ -9,6 +9,7 @@ import socketserver
 import ssl
 import subprocess
 import threading
+from pathlib import Path
 
 import pytest
 from kit.certificates import Authority
@@ -231,3 +232,50 @@ def test_a_connection_that_loses_a_statement_stops_preparing(database, make_node
     subscriber = stored(node, "s")
     assert [int(subscriber.take().payload) for _ in range(30)] == list(range(30))
     assert 1 <= node.api.metrics()["dunlin_database_retries_total", ()] < 5
+
+
+def pass_large_messages(node):
+    publisher, subscriber = clean(node, "p"), stored(node, "s")
+    subscriber.subscribe("t", 1)
+    payload = os.urandom(900_000)
+    for _ in range(5):
+        assert publisher.publish_acked("t", payload) == 0
+        assert subscriber.take().payload == payload
+
+
+def test_a_backend_keeps_the_memory_of_large_calls(database, make_node):
+    node = make_node(database.config())
+    offline(node, "s", "t")
+    publisher, page = clean(node, "p"), 4096
+
+    def faults_after(messages, pages):
+        for _ in range(messages):
+            assert publisher.publish_acked("t", os.urandom(pages * page)) == 0
+        backend = database.sql("""SELECT pid FROM pg_stat_activity
+            WHERE datname = current_database() AND application_name = 'dunlin messages'
+            ORDER BY backend_start DESC LIMIT 1""")
+        return int(Path(f"/proc/{backend}/stat").read_text().rpartition(")")[2].split()[7])
+
+    for _ in ("the first connection", "the next one"):
+        faults_after(10, 25)  # fills the backend's caches, which could otherwise pin its heap
+        before = faults_after(4, 75)
+        # One fault for each page is that of a shared buffer. Returned memory would add four.
+        assert faults_after(8, 75) - before < 3 * 8 * 75
+        end_connections(database)
+
+
+@pytest.mark.parametrize("pool_mode", [None, "transaction"])
+def test_large_messages_pass_if_a_backend_cannot_keep_its_memory(
+    database, pgbouncer, make_node, pool_mode
+):
+    node = make_node(pgbouncer(database, pool_mode, 10) if pool_mode else database.config())
+    database.sql("REVOKE EXECUTE ON FUNCTION repeat FROM PUBLIC")
+    error = "permission denied for function repeat"
+    before = database.server.log().count(error)
+    pass_large_messages(node)
+    assert 1 <= database.server.log().count(error) - before <= 2  # to append, and to fetch
+    assert "database_call_retried" not in node.log()
+
+
+def test_large_messages_pass_pgbouncer(database, pgbouncer, make_node):
+    pass_large_messages(make_node(pgbouncer(database, "transaction", 5)))

@@ -88,6 +88,32 @@ def test_a_session_moves_between_releases(next_release, database, make_node):
     assert second.take().payload == b"after the upgrade"
 
 
+def test_the_migration_that_waits_for_a_vacuum_holds_up_no_node(database, make_node):
+    running = member(make_node, "running", database.config()).await_ready()
+    options = """SELECT t.reloptions FROM pg_class t JOIN pg_class c ON t.oid = c.reltoastrelid
+        WHERE c.oid = 'dunlin.chunk'::regclass"""
+    # As before an upgrade from 0.8. The first migration that locks a table exclusively is due too.
+    rename = "UPDATE dunlin.migration SET name = '{}' WHERE name = '{}'".format
+    database.sql(rename("hidden", "99_d_backlogs.sql"))
+    database.sql("""ALTER TABLE dunlin.chunk RESET (toast.autovacuum_vacuum_cost_delay);
+        DELETE FROM dunlin.migration WHERE name ~ 'prompt_vacuum'""")
+    locks = """SELECT string_agg(mode, ',') FROM pg_locks
+        WHERE pid IN (SELECT pid FROM pg_locks WHERE relation = 'dunlin.chunk'::regclass
+                        AND NOT granted AND mode = 'ShareUpdateExclusiveLock')
+          AND relation IN ('dunlin.chunk'::regclass, 'dunlin.session'::regclass)"""
+    with database.server.psql(database.name) as vacuum:
+        lock = "BEGIN; LOCK dunlin.chunk IN SHARE UPDATE EXCLUSIVE MODE; SELECT 'locked';"
+        print(lock, file=vacuum.stdin, flush=True)
+        assert vacuum.stdout.readline() == "locked\n"
+        starting = member(make_node, "starting", database.config())
+        assert wait_until(lambda: database.sql(locks)) == "ShareUpdateExclusiveLock"
+        offline(running, "s", "t")
+        assert clean(running, "p").publish_acked("t", "x") == 0
+        database.sql(rename("99_d_backlogs.sql", "hidden"))
+    starting.await_ready()
+    assert "cost_delay=0" in database.sql(options) and "threshold=20000" in database.sql(options)
+
+
 @pytest.mark.parametrize(
     "change, repair, message",
     [

@@ -36,6 +36,15 @@ bool is_from_other_backend(const PGresult* result) {
          (std::string_view(code) == "26000" || std::string_view(code) == "42P05");
 }
 
+// Whether a statement has carried so much, in either direction, that its backend would return
+// memory to the kernel after it.
+bool is_large_call(const parameters& arguments, const rows& result) {
+  constexpr size_t bytes_min = 256 << 10;
+  size_t bytes = result.memory_bytes();
+  for (const parameters::value& v : arguments.values()) bytes += v.encoded.size();
+  return bytes >= bytes_min;
+}
+
 absl::StatusOr<std::string> read_password(const std::string& path) {
   std::string password;
   if (path.empty()) return password;
@@ -51,6 +60,8 @@ absl::StatusOr<std::string> read_password(const std::string& path) {
 }  // namespace
 
 rows::rows(pg_result* owned) : result_(owned, PQclear), size_(PQntuples(owned)) {}
+
+size_t rows::memory_bytes() const { return PQresultMemorySize(result_.get()); }
 
 field row::operator[](int column) const {
   if (PQgetisnull(result_, number_, column) != 0) return {};
@@ -124,6 +135,7 @@ std::string connection::local_host() const {
 void connection::close() {
   PQfinish(std::exchange(connection_, nullptr));
   prepared_.clear();
+  keeps_memory_ = false;
 }
 
 absl::Status connection::open() {
@@ -248,7 +260,20 @@ absl::StatusOr<rows> connection::execute(const std::string& sql, const parameter
 absl::StatusOr<rows> connection::execute_prepared(const std::string& sql,
                                                   const parameters& arguments,
                                                   std::chrono::milliseconds timeout) {
-  return run(sql, arguments, timeout, /*prepares=*/true);
+  auto result = run(sql, arguments, timeout, /*prepares=*/true);
+  if (!keeps_memory_ && !cannot_keep_memory_ && is_open() && result.ok() &&
+      is_large_call(arguments, *result))
+    make_backend_keep_memory();
+  return result;
+}
+
+// A backend returns the memory of each large call to the kernel, and faults it in again for the
+// next. After glibc has freed a mapped block of up to 32 MiB, it keeps up to twice that size: see
+// M_MMAP_THRESHOLD in mallopt(3). The statement sets nothing, so a pooler may give it any backend.
+// Its subquery keeps the planner from building the value twice.
+void connection::make_backend_keep_memory() {
+  keeps_memory_ = execute("SELECT octet_length(repeat(repeat('x', 1000), (SELECT 30000)))").ok();
+  cannot_keep_memory_ = !keeps_memory_;
 }
 
 // The name follows from the statement, so on no backend can it stand for another one.

@@ -82,6 +82,7 @@ class connection {
   absl::StatusOr<rows> run(const std::string& sql, const parameters& arguments,
                            std::chrono::milliseconds timeout, bool prepares);
   void prepare(statement s);
+  void make_backend_keep_memory();
   absl::Status broken();
   absl::Status await(deadline until);
   absl::StatusOr<rows> collect(std::chrono::milliseconds timeout);
@@ -94,6 +95,8 @@ class connection {
   std::map<statement, std::string> prepared_;  // their names
   bool has_own_backend_ = false;
   bool has_lost_statement_ = false;  // to a proxy that passes for the server; never reset
+  bool keeps_memory_ = false;        // the backend
+  bool cannot_keep_memory_ = false;  // the statement has failed; never reset
   bool timed_out_ = false;
   bool unreplicated_ = false;  // the server has stopped waiting for a standby
 };

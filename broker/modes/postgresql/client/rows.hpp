@@ -64,6 +64,7 @@ class rows {
 
   size_t size() const { return static_cast<size_t>(size_); }
   bool empty() const { return size_ == 0; }
+  size_t memory_bytes() const;
   row operator[](size_t number) const { return {result_.get(), static_cast<int>(number)}; }
   row begin() const { return {result_.get(), 0}; }
   row end() const { return {result_.get(), size_}; }
