@@ -12,6 +12,7 @@ import time
 from pathlib import Path
 
 import replicated
+import replicated_loads as loads
 import replicated_systems as systems
 from kit.node import Dunlin
 from kit.postgresql import Database, PostgreSQL
@@ -58,9 +59,10 @@ def measure(database: Database, sessions: int, with_requests: bool) -> None:
             node.start()
             starts.append(time.monotonic() - began)
         pages = int(Path(f"/proc/{node.process.pid}/statm").read_text().split()[1])
-        result = replicated.run_load(system, "pairs --pairs 1000 --window 1", 4)
+        result = loads.traffic(system, 4, "pairs --pairs 1000 --window 1", warm_up=5)
         print(f"{sessions:11,} sessions: ready after {sorted(starts)[2]:.2f} s, "
-              f"{pages / 256:.1f} MiB, {replicated.describe(result)}", flush=True)  # fmt: skip
+              f"{pages / 256:.1f} MiB, {result['cpu']:.1f} µs for a message, "
+              f"{result['rate']:.0f}/s, p99 {result['p99']:.1f} ms", flush=True)  # fmt: skip
         if with_requests:
             time_requests(node)
         node.stop()

@@ -1,190 +1,187 @@
 #!/usr/bin/env python3
-"""Measures `store.sessions: postgresql` beside NATS and RabbitMQ with three replicas.
+"""Measures `store.sessions: postgresql` beside RabbitMQ and NATS, or beside another build.
 
-    tests/bench/replicated.py [--systems dunlin nats rabbitmq] [--scenarios pairs fan-in ...]
-    tests/bench/replicated.py --against OTHER_DUNLIN [--runs 5] [--scenarios ...]
+    tests/bench/replicated.py [--systems NAME...] [--loads NAME...] [--runs 3] [--seconds 3]
+    tests/bench/replicated.py --against OTHER_DUNLIN [--database-ms 5] [--loads NAME...]
 
-Messages have QoS 1 and, except in `large`, 100 bytes. All sessions are persistent. CPU time
-includes every process of a system: for Dunlin three nodes, the primary and two standbys. The exit
-code is 1 if Dunlin misses a goal. DUNLIN_BIN and LOAD_BIN name the programs (default: those in
-bazel-bin).
+Prints a Markdown table of medians, and each single run on stderr. Another system is first in each
+round. A load that has lost or duplicated a message in any run is shown as failed, and the exit
+code is then 1. DUNLIN_BIN and LOAD_BIN name the programs (default: those in bazel-bin).
 """
 
 import argparse
-import json
 import os
+import signal
 import statistics
-import subprocess
 import sys
-from pathlib import Path
-from typing import Any
+import time
+from collections import defaultdict
+from collections.abc import Callable, Iterable
+from contextlib import AbstractContextManager, ExitStack
+from dataclasses import dataclass
+from functools import partial
 
+import replicated_loads as loads
 import replicated_systems as systems
+from replicated_loads import PAIRS, Failure, Figures
+from replicated_systems import System
 
-BUILT = Path(__file__).resolve().parents[2] / "bazel-bin"
+# isort: split
+from kit.wire import Closed, Nothing
+
 # A node would take DUNLIN_BIN for a configuration key.
-DUNLIN = os.path.abspath(os.environ.pop("DUNLIN_BIN", BUILT / "broker/dunlin"))
-LOAD = os.environ.get("LOAD_BIN", BUILT / "load/dunlin-load")
-SYSTEMS = {
-    "dunlin": lambda: systems.dunlin(DUNLIN),
-    # The payloads of dunlin-load compress far better than real ones. This is the other extreme.
-    "uncompressed": lambda: systems.dunlin(DUNLIN, compresses=False),
-    "nats": systems.nats,
-    "nats-sync": lambda: systems.nats(sync_interval="always"),
-    "rabbitmq": systems.rabbitmq,
+DUNLIN = os.path.abspath(os.environ.pop("DUNLIN_BIN", systems.BUILT / "broker/dunlin"))
+TITLES = {
+    "dunlin": "Dunlin",
+    "rabbitmq": f"RabbitMQ {systems.RABBITMQ}",
+    "nats": f"NATS {systems.NATS}",
 }
-# The arguments of dunlin-load, and the goal as a share of the best peer's CPU time per message.
-SCENARIOS = {
-    "pairs": ("pairs --pairs 200 --window 32", 0.1),
-    "fan-in": ("fan-in --publishers 50 --window 32 --outstanding 4000", 0.1),
-    "sparse-200": ("pairs --pairs 200 --rate 400 --independent", 0.5),
-    "sparse-1000": ("pairs --pairs 1000 --rate 2000 --independent", 0.5),
-    "sparse-5000": ("pairs --pairs 5000 --rate 10000 --independent", 0.5),
+
+
+@dataclass
+class Load:
+    cluster: int  # loads with the same number share a new cluster, in the order of LOADS
+    measure: Callable[[System, float], Figures]
+    rows: dict[str, str]  # the title of each figure; more is better if it ends in "/s"
+
+
+def traffic(cluster: int, arguments: str, title: str, **more: int) -> Load:
+    measure = partial(loads.traffic, arguments=arguments, **more)
+    return Load(cluster, measure, {"rate" if title.endswith("/s") else "p50": title})
+
+
+FAN_IN = "fan-in --publishers 50 --window 32"
+LARGE = f"{FAN_IN} --outstanding 200 --payload 65536"
+# fmt: off
+LOADS = {
+    "lone": traffic(1, "fan-in --publishers 1 --rate 50", "Latency at 50 messages/s, ms"),
+    "awaiting": traffic(1, "fan-in --publishers 16 --window 1",
+                        "16 publishers, window 1, deliveries/s", wal_per_s=1),
+    "fan-in": traffic(1, f"{FAN_IN} --outstanding 4000",
+                      "50 publishers, window 32, deliveries/s", wal_per_s=5),
+    "failover": Load(1, loads.failover, {"seconds": "Failover of connected clients, s"}),
+    "large": traffic(2, LARGE, "64 KiB, new cluster, deliveries/s"),
+    "large-recycled": traffic(2, LARGE, "64 KiB, recycled WAL, deliveries/s", wal_per_s=14),
+    # A peer can take seconds for the first message to new sessions.
+    "fan-out": traffic(2, "fan-out --subscribers 500 --outstanding 1",
+                       "500 subscribers, deliveries/s", warm_up=5),
+    "idle": Load(3, loads.idle, {"percent": "Idle CPU, %", "memory": "Idle memory, MB"}),
+    "clean": Load(3, loads.clean_connects, {"connects": "Clean CONNECTs/s"}),
+    "sessions": Load(3, loads.sessions, {
+        "new": "New sessions/s", "resumed": "Resumed sessions/s",
+        "percent": "Idle CPU, 400 sessions, %", "memory": "Idle memory, 400 sessions, MB"}),
+    "sparse": traffic(3, f"{PAIRS} --rate 400", "Latency at 400 messages/s, ms"),
+    "pairs": traffic(3, f"{PAIRS} --window 32 --outstanding 4000",
+                     "200 pairs, deliveries/s", wal_per_s=5),
+    # Dunlin defers the storing of acknowledgements by 5 s. The peers cannot hold this rate.
+    "steady": traffic(4, "pairs --pairs 1000 --rate 6000 --independent",
+                      "2,000 messages/s for each node, deliveries/s", warm_up=5, wal_per_s=1),
 }
-# Likewise, but the goal is a multiple of the best rate among the peers that sync. The publishers
-# are on the first node, and the subscriber is on the second.
-RATE_SCENARIOS = {
-    "awaiting": ("fan-in --publishers 16 --window 1", 1.2),
-    "large": ("fan-in --publishers 50 --window 32 --outstanding 200 --payload 65536", 0.7),
+# fmt: on
+LOADS_OF_PEERS = [name for name in LOADS if name != "steady"]
+LOADS_OF_BUILDS = ["awaiting", "fan-in", "pairs", "steady"]
+COSTS = {
+    "cpu": "CPU time per message, µs",
+    "database": "of which the database, µs",
+    "primary": "of which its primary, µs",
 }
-SPARSE_P99_MS = 50
-WARM_UP = "pairs --pairs 3 --rate 60 --seconds 0.5 --warmup 0"
+Results = dict[tuple[str, str], list[Figures | None]]  # by load and system; None: a failed run
 
 
-def cpu_seconds(pids):
-    """Includes the children that have ended, such as autovacuum workers."""
-    ticks = 0
-    for pid in pids:
-        try:
-            fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
-        except (FileNotFoundError, ProcessLookupError):
-            continue
-        ticks += sum(map(int, fields[11:15]))
-    return ticks / os.sysconf("SC_CLK_TCK")
+def start(name: str, due: list[str], options: argparse.Namespace) -> AbstractContextManager[System]:
+    if name == "rabbitmq":
+        return systems.rabbitmq()
+    if name == "nats":
+        # With the default of 5 s, it fails when hundreds of clients subscribe at once. With more,
+        # a request that is lost with a node can delay the failover.
+        return systems.nats(api_timeout="5s" if "failover" in due else "60s")
+    return systems.dunlin(DUNLIN if name == "dunlin" else options.against, options.database_ms)
 
 
-def cpu_by_role(system):
-    return {role: cpu_seconds(pids) for role, pids in system.processes().items()}
+def measure(name: str, due: list[str], options: argparse.Namespace, results: Results) -> None:
+    """Runs the loads on one cluster. After a failure, the remaining ones get a new cluster."""
+
+    def record(figures: Figures | None, text: str) -> None:
+        print(f"{time.strftime('%T')} {name}, {due[0]}: {text}", file=sys.stderr)
+        results[due.pop(0), name].append(figures)
+
+    while due:
+        with ExitStack() as running:
+            try:
+                system = running.enter_context(start(name, due, options))
+                while due:
+                    figures = LOADS[due[0]].measure(system, options.seconds)
+                    record(figures, ", ".join(f"{k} {number(v)}" for k, v in figures.items()))
+            except (Failure, AssertionError, OSError, Closed, Nothing) as error:
+                record(None, f"FAILED: {error}")
 
 
-def run_load(system, arguments, seconds, apart=False):
-    """The result of dunlin-load. `shares` divides the CPU time of the whole run among the roles."""
-    targets = ",".join(f"127.0.0.1:{port}" for port in system.ports)
-    # A node opens database connections at their first use, and their backends must be counted.
-    warm_up = [LOAD, *WARM_UP.split(), "--qos", "1", "--persistent", "--target", targets]
-    subprocess.run(warm_up, capture_output=True, check=True)
-    command = [LOAD, *arguments.split(), "--qos", "1", "--persistent"]
-    if "--payload" not in command:
-        command += ["--payload", "100"]
-    if apart:
-        targets, second, *_ = targets.split(",")
-        command += ["--subscriber-target", second]
-    command += ["--target", targets, "--connecting", "16", "--setup-max", "180"]
-    command += ["--drain-max", "30", "--warmup", "5"]  # as long as acknowledgements are deferred
-    command += ["--pid", ",".join(str(p) for pids in system.processes().values() for p in pids)]
-    command += ["--seconds", str(seconds), "--json", "-", "--quiet", "--keep-sessions"]
-    before = cpu_by_role(system)
-    result = json.loads(subprocess.run(command, stdout=subprocess.PIPE, check=False).stdout)
-    used = {role: total - before[role] for role, total in cpu_by_role(system).items()}
-    return result | {"shares": {role: s / sum(used.values()) for role, s in used.items()}}
+def median(runs: list[Figures | None], figure: str) -> float | None:
+    values = [run[figure] for run in runs if run]
+    return statistics.median(values) if len(values) == len(runs) else None
 
 
-def run_scenario(system: systems.System, name: str, seconds: float) -> dict[str, Any]:
-    arguments, _ = (SCENARIOS | RATE_SCENARIOS)[name]
-    return dict(run_load(system, arguments, seconds, apart=name in RATE_SCENARIOS))
+def number(value: float | None) -> str:
+    return "failed" if value is None else f"{float(f'{value:.3g}'):,.10g}"
 
 
-def cost(result):
-    """Microseconds of CPU time per delivered message; None if the run failed."""
-    return result.get("broker_cpu_us_per_message") if result["exit_code"] == 0 else None
+def print_row(cells: Iterable[str]) -> None:
+    print(f"| {' | '.join(cells)} |")
 
 
-def describe(result):
-    if "broker_cpu_us_per_message" not in result:
-        return f"failed: {result.get('error') or result.get('first_error')}"
-    shares = ", ".join(f"{role} {share:.0%}" for role, share in result["shares"].items())
-    latency = result["delivery_ms"]
-    return (
-        f"{result['broker_cpu_us_per_message']:8.1f} us {result['delivered_per_s']:8.0f} /s  "
-        f"p50 {latency['p50']:7.1f} ms  p99 {latency['p99']:7.1f} ms  {shares}; "
-        f"other programs {result['other_cpu_percent']:.0f}% of a core"
-        + ("" if cost(result) else f"; FAILED with exit code {result['exit_code']}")
-    )
+def print_peers(names: list[str], chosen: list[str], results: Results) -> None:
+    """The advantage is over the better peer. The best figure of a row is bold."""
+    print_row(["Load", *(TITLES[name] for name in names), "Advantage"])
+    print("|---" * (len(names) + 2) + "|")
+    for load in chosen:
+        for figure, title in LOADS[load].rows.items():
+            medians = {name: median(results[load, name], figure) for name in names}
+            exponent = 1 if title.endswith("/s") else -1
+            scores = {name: value**exponent for name, value in medians.items() if value}
+            best = max(scores, key=scores.__getitem__, default=None)
+            cells = [f"**{number(v)}**" if n == best else number(v) for n, v in medians.items()]
+            own = scores.pop("dunlin", None)
+            advantage = number(float(f"{own / max(scores.values()):.2g}")) if own and scores else ""
+            print_row([title, *cells, advantage])
 
 
-def meets_goal(name, results):
-    """Prints the comparison of Dunlin with the best peer that finished the scenario."""
-    own = results.pop("dunlin")
-    results.pop("uncompressed", None)
-    met = cost(own) is not None
-    if met and name.startswith("sparse") and own["delivery_ms"]["p99"] > SPARSE_P99_MS:
-        print(f"  p99 is over {SPARSE_P99_MS} ms")
-        met = False
-    peers = [c for c in map(cost, results.values()) if c]
-    if cost(own) and peers:
-        ratio, goal = cost(own) / min(peers), SCENARIOS[name][1]
-        print(f"  {ratio:.3f} of the best peer's CPU time (goal: at most {goal})")
-        met = met and ratio <= goal
-    return met
+def print_builds(names: list[str], chosen: list[str], results: Results) -> None:
+    print_row(["Load", "Figure", "This build", "The other", "Ratio"])
+    print("|---" * 5 + "|")
+    for load in chosen:
+        measured = {key for name in names for run in results[load, name] for key in run or ()}
+        costs = {figure: title for figure, title in COSTS.items() if figure in measured}
+        for figure, title in (LOADS[load].rows | costs).items():
+            own, other = (median(results[load, name], figure) for name in names)
+            ratio = f"{own / other:.3f}" if own and other else ""
+            print_row([load, title, number(own), number(other), ratio])
 
 
-def meets_rate_goal(name: str, results: dict[str, dict[str, Any]]) -> bool:
-    """The peers do not compress, so Dunlin's figure is that of `uncompressed`, if it has run."""
-    own = results.get("uncompressed") or results["dunlin"]
-    if not cost(own):
-        return False
-    syncing = [results[title] for title in ("nats-sync", "rabbitmq") if title in results]
-    if not (rates := [result["delivered_per_s"] for result in syncing if cost(result)]):
-        return True
-    ratio, goal = float(own["delivered_per_s"]) / max(map(float, rates)), RATE_SCENARIOS[name][1]
-    print(f"  {ratio:.2f} times the best rate of a peer that syncs (goal: at least {goal})")
-    return ratio >= goal
-
-
-def compare_builds(name: str, other: str, runs: int, seconds: float) -> bool:
-    """Prints the medians of alternating runs. False: a run has failed."""
-    costs: dict[str, list[float]] = {"dunlin": [], "other": []}
-    with systems.postgresql() as first:
-        for title, program in [("dunlin", DUNLIN), ("other", other)] * runs:
-            with systems.dunlin_on(first.server.database(), program) as system:
-                result = run_scenario(system, name, seconds)
-            system.database.drop()
-            print(f"  {title:13}{describe(result)}", flush=True)
-            if not cost(result):
-                return False
-            costs[title].append(cost(result))
-    own, others = map(statistics.median, costs.values())
-    print(f"  {own / others:.3f} of the other build's CPU time: {own:.1f} and {others:.1f} us")
-    return True
-
-
-def main():
+def main() -> int:
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
-    parser.add_argument("--systems", nargs="+", choices=SYSTEMS, default=list(SYSTEMS))
-    scenarios = [*SCENARIOS, *RATE_SCENARIOS]
-    parser.add_argument("--scenarios", nargs="+", choices=scenarios, default=scenarios)
-    parser.add_argument("--seconds", type=float, default=10)
-    parser.add_argument("--against", type=os.path.abspath, help="instead of --systems")
-    parser.add_argument("--runs", type=int, default=5, help="of each build, with --against")
+    beside = parser.add_mutually_exclusive_group()
+    beside.add_argument("--systems", nargs="+", choices=TITLES, default=list(TITLES))
+    beside.add_argument("--against", type=os.path.abspath, help="another build of Dunlin")
+    parser.add_argument("--loads", nargs="+", choices=LOADS)
+    parser.add_argument("--runs", type=int, default=3)
+    parser.add_argument("--seconds", type=float, default=3, help="of each measurement")
+    parser.add_argument("--database-ms", type=float, default=0, help="added to each round trip")
     options = parser.parse_args()
-    met = True
-    for name in options.scenarios:
-        print(name, flush=True)
-        if options.against:
-            met = compare_builds(name, options.against, options.runs, options.seconds) and met
-            continue
-        results = {}
-        for title in options.systems:
-            with SYSTEMS[title]() as system:
-                results[title] = run_scenario(system, name, options.seconds)
-            print(f"  {title:13}{describe(results[title])}", flush=True)
-        if name in RATE_SCENARIOS and results.keys() & {"dunlin", "uncompressed"}:
-            met = meets_rate_goal(name, results) and met
-        elif "dunlin" in results:
-            met = meets_goal(name, results) and met
-    return 0 if met else 1
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the servers are stopped
+    names = ["dunlin", "other"] if options.against else options.systems
+    wanted = options.loads or (LOADS_OF_BUILDS if options.against else LOADS_OF_PEERS)
+    chosen = [name for name in LOADS if name in wanted]
+    results: Results = defaultdict(list)
+    for turn in range(options.runs):
+        first = turn % len(names)
+        for cluster in sorted({LOADS[load].cluster for load in chosen}):
+            for name in names[first:] + names[:first]:
+                due = [load for load in chosen if LOADS[load].cluster == cluster]
+                measure(name, due, options, results)
+    (print_builds if options.against else print_peers)(names, chosen, results)
+    return 1 if any(None in runs for runs in results.values()) else 0
 
 
 if __name__ == "__main__":

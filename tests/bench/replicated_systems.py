@@ -7,22 +7,36 @@ installed into ~/.cache/dunlin/peers at first use, which needs Go (NATS) and mic
 import contextlib
 import dataclasses
 import os
+import queue
+import socket
 import subprocess
 import sys
 import tempfile
+import threading
+import time
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "e2e"))
 from kit.cluster import Cluster
 from kit.node import Process, free_ports, port_open, wait_until
 from kit.postgresql import Database, PostgreSQL
+from kit.relay import Relay
 from kit.wire import Closed, Nothing, Wire
 
+BUILT = Path(__file__).resolve().parents[2] / "bazel-bin"
 PEERS = Path(os.environ.get("DUNLIN_CACHE", Path.home() / ".cache/dunlin")) / "peers"
 NATS, RABBITMQ = "2.15.3", "4.2.5"
-# fsync stays on, unlike in tests.
-POSTGRESQL_SETTINGS = "shared_buffers = 1GB\nmax_wal_size = 4GB"
+# As docs/operate/high-availability.md advises. fsync stays on, unlike in tests.
+POSTGRESQL_SETTINGS = """
+shared_buffers = 1GB
+min_wal_size = 1GB
+max_wal_size = 4GB
+checkpoint_timeout = 30min
+wal_compression = lz4
+autovacuum_naptime = 1s
+"""
 
 
 @dataclasses.dataclass
@@ -33,12 +47,38 @@ class System:
     database: Database | None = None
 
 
+class DelayLine(Relay):
+    """Goes on reading while earlier data waits, so that the delay does not limit the bandwidth."""
+
+    def _pump(self, a, b):
+        waiting = queue.SimpleQueue()
+        threading.Thread(target=self._deliver, args=(waiting, b), daemon=True).start()
+        with contextlib.suppress(OSError):
+            while data := a.recv(1 << 18):
+                waiting.put((time.monotonic() + self.delay_s, data))
+        waiting.put(None)
+
+    @staticmethod
+    def _deliver(waiting, sink):
+        with contextlib.suppress(OSError):
+            for due, data in iter(waiting.get, None):
+                if (left := due - time.monotonic()) > 0:
+                    time.sleep(left)
+                sink.sendall(data)
+            sink.shutdown(socket.SHUT_RDWR)
+
+
+def with_children(pid):
+    return [pid, *map(int, Path(f"/proc/{pid}/task/{pid}/children").read_text().split())]
+
+
 @contextlib.contextmanager
-def postgresql(standbys=2):
-    recycling = "min_wal_size = 1GB\nwal_keep_size = 32MB"
-    server = PostgreSQL(standbys, f"{POSTGRESQL_SETTINGS}\n{recycling}")
+def postgresql(standbys=2, wal_segments=20):
+    server = PostgreSQL(standbys, f"{POSTGRESQL_SETTINGS}wal_keep_size = 32MB")
     try:
-        server.start().preallocate_wal(segments=20)
+        server.start()
+        if wal_segments:
+            server.preallocate_wal(wal_segments)
         os.sync()
         yield server.database()
     finally:
@@ -49,14 +89,15 @@ def postgresql(standbys=2):
 def dunlin_on(database, program, nodes=3, more=None):
     config = {"node": {"reactors": 1}, "log": {"level": "warn"}} | database.config() | (more or {})
     server = database.server
+    primary, *standbys = (server.pids(port)[0] for port in (server.primary, *server.standbys))
     with tempfile.TemporaryDirectory() as folder:
         cluster = Cluster(program, Path(folder), nodes, config)
 
         def processes():
             return {
                 "nodes": [node.process.pid for node in cluster.nodes if node.running()],
-                "primary": server.pids(),
-                "standbys": [pid for port in server.standbys for pid in server.pids(port)],
+                "primary": with_children(primary),
+                "standbys": [pid for standby in standbys for pid in with_children(standby)],
             }
 
         try:
@@ -69,14 +110,22 @@ def dunlin_on(database, program, nodes=3, more=None):
 
 
 @contextlib.contextmanager
-def dunlin(program, compresses=True):
-    with postgresql() as database, dunlin_on(database, program) as system:
-        if not compresses:
-            database.sql("ALTER TABLE dunlin.chunk ALTER messages SET STORAGE EXTERNAL")
+def dunlin(program, round_trip_ms=0):
+    """`round_trip_ms` is added between the nodes and the primary."""
+    with postgresql(wal_segments=0) as database, contextlib.ExitStack() as stack:
+        if round_trip_ms:
+            line = DelayLine(database.server.primary, delay_s=round_trip_ms / 2000)
+            stack.callback(line.cut)
+            url = database.url.replace(f"127.0.0.1:{line.to}", f"127.0.0.1:{line.port}")
+            database = Database(database.server, url)
+        system = stack.enter_context(dunlin_on(database, program))
+        # The payloads of dunlin-load compress far better than real ones.
+        database.sql("ALTER TABLE dunlin.chunk ALTER messages SET STORAGE EXTERNAL")
         yield system
 
 
-def accepts_sessions(port):
+def accepts_sessions(node, port):
+    assert node.running(), node.log_tail()
     try:
         Wire.open(port, f"probe-{port}").close()
     except (AssertionError, OSError, Closed, Nothing):
@@ -98,13 +147,13 @@ def peer_nodes(count):
 
 def await_peer(nodes, ports):
     for node, port in zip(nodes, ports, strict=True):
-        wait_until(lambda port=port: accepts_sessions(port), 180, node.log_tail, every=1)
+        wait_until(partial(accepts_sessions, node, port), 180, node.log_tail, every=1)
     return System(ports, lambda: {"nodes": [node.process.pid for node in nodes]})
 
 
 @contextlib.contextmanager
-def nats(sync_interval="2m"):
-    """JetStream on files with three replicas. By default, it acknowledges without fsync."""
+def nats(api_timeout):
+    """JetStream on files with three replicas, which acknowledges after fsync."""
     program = PEERS / f"nats-{NATS}/nats-server"
     if not program.exists():
         module = f"github.com/nats-io/nats-server/v2@v{NATS}"
@@ -121,9 +170,9 @@ def nats(sync_interval="2m"):
                 write_deadline: "20s"
                 cluster {{ name: c, listen: 127.0.0.1:{routes[n]}, routes: [{seeds}] }}
                 jetstream {{ store_dir: "{node.folder}", max_file_store: 6GB,
-                             sync_interval: "{sync_interval}" }}
+                             sync_interval: always }}
                 mqtt {{ host: 127.0.0.1, port: {ports[n]}, max_ack_pending: 32767,
-                        ack_wait: "60s", js_api_timeout: "60s", stream_replicas: 3 }}
+                        ack_wait: "60s", js_api_timeout: "{api_timeout}", stream_replicas: 3 }}
             """)
             node.launch([program, "-c", node.folder / "conf"])
         yield await_peer(nodes, ports)
@@ -138,6 +187,7 @@ def rabbitmq_environment(node, n, distribution_port):
         "RABBITMQ_MNESIA_BASE": str(node.folder / "data"),
         "RABBITMQ_LOG_BASE": str(node.folder),
         "RABBITMQ_ALLOW_INPUT": "1",  # the start script then becomes the Erlang VM
+        "RABBITMQ_SCHEDULER_BIND_TYPE": "u",  # or all nodes bind their first scheduler to one core
         "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS": "-noinput +sbwt none +sbwtdcpu none +sbwtdio none",
     }
 

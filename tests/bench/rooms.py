@@ -21,12 +21,15 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 import replicated
+import replicated_loads as loads
 import replicated_systems as systems
 from kit.node import free_ports, wait_until
 from kit.postgresql import Database, PostgreSQL
 from kit.wire import Wire
 
 SETTINGS = f"fsync = off\nautovacuum = off\n{systems.POSTGRESQL_SETTINGS}"
+# A node opens database connections at their first use, and their backends must be counted.
+WARM_UP = "pairs --pairs 3 --rate 60 --seconds 0.5 --warmup 0"
 ROOMS, MEMBERS, AUDIENCE, USERS = 20, 200, 20_000, 3000
 # Offline sessions with the subscription of the only real one.
 COPY_LISTENER = f"""
@@ -49,7 +52,7 @@ class Bench:
         targets = ",".join(f"127.0.0.1:{port}" for port in self.ports)
         common = f"--target {targets} --qos 1 --payload 100 --persistent --keep-sessions --quiet"
         common += " --setup-max 180 --drain-max 120 --json -"
-        command = [str(replicated.LOAD), *arguments.split(), *common.split()]
+        command = [str(loads.LOAD), *arguments.split(), *common.split()]
         with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:
             try:
                 yield process
@@ -72,9 +75,9 @@ class Bench:
 
     def cpu_us(self, work: Callable[[], None]) -> float:
         pids = self.database.server.pids()
-        before = replicated.cpu_seconds(pids)
+        before = loads.cpu_seconds(pids)
         work()
-        return 1e6 * float(replicated.cpu_seconds(pids) - before)
+        return 1e6 * float(loads.cpu_seconds(pids) - before)
 
     def cost(self, name: str, count: int, work: Callable[[], None]) -> Figure:
         return f"{name}, µs", self.cpu_us(work) / count
@@ -155,7 +158,7 @@ def measure(server: PostgreSQL, program: str, part: str, seconds: float) -> Iter
     database = server.database()
     with systems.dunlin_on(database, program, more=PARTS[part]) as system:
         bench = Bench(database, system.ports, seconds)
-        bench.run(replicated.WARM_UP)
+        bench.run(WARM_UP)
         yield from getattr(bench, part)()
     database.drop()
 
