@@ -46,7 +46,7 @@ caf::typed_response_promise<rules::injected> ingress::inject(rules::inject& in) 
   auto promise = make_response_promise<rules::injected>();
   if (in.pause && (waiting_.contains(in.source) || waits_for_admission(in))) {
     std::deque<waiting_batch>& batches = waiting_[in.source];
-    batches.push_back({std::move(in), promise});
+    batches.push_back({std::move(in), promise, home().now_ms()});
   } else {
     route(in, promise);
   }
@@ -86,14 +86,15 @@ bool ingress::waits_for_admission(const rules::inject& in) {
 void ingress::route_admitted(uint64_t source) {
   std::deque<waiting_batch>& batches = waiting_.at(source);
   do {
-    route(batches.front().what, batches.front().promise);
+    waiting_batch& first = batches.front();
+    route(first.what, first.promise, (home().now_ms() - first.since_ms) / 1000);
     batches.pop_front();
   } while (!batches.empty() && !waits_for_admission(batches.front().what));
   if (batches.empty()) waiting_.erase(source);
 }
 
-void ingress::route(rules::inject& in,
-                    const caf::typed_response_promise<rules::injected>& promise) {
+void ingress::route(rules::inject& in, const caf::typed_response_promise<rules::injected>& promise,
+                    uint64_t waited_s) {
   const bool is_admitted = bool{in.pause};
   const uint32_t id = ++last_job_;
   router& r = router::of_this_thread();
@@ -104,7 +105,14 @@ void ingress::route(rules::inject& in,
   if (in.pause || in.reports_drops)
     from.report = std::make_shared<delivery_report>(address(), id, rule_pause{std::move(in.pause)});
   uint32_t slot = 0;
-  for (const auto& m : in.messages) {
+  for (auto& m : in.messages) {
+    if (m.expiry_s.value_or(0) > 0) {  // as in rules::expired(), an expiry of 0 passes
+      if (waited_s >= *m.expiry_s) {
+        j.results[slot++] = rules::injection::no_receiver;
+        continue;
+      }
+      *m.expiry_s -= static_cast<uint32_t>(waited_s);
+    }
     auto msg = make(m);
     if (!msg) {
       j.results[slot++] = rules::injection::invalid;

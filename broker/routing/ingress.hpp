@@ -6,6 +6,7 @@
 //
 // A QoS 1 or 2 message for a blocked receiver is not routed (admission/admission.hpp). The batch of
 // an inbound rule waits here, with the later ones of that rule. Other senders are refused.
+// A message that expires meanwhile is not routed, and has the result `no_receiver`.
 #pragma once
 
 #include <absl/container/flat_hash_map.h>
@@ -42,6 +43,7 @@ class ingress : public pinned<ingress_interface::base> {
   struct waiting_batch {
     rules::inject what;
     caf::typed_response_promise<rules::injected> promise;
+    uint64_t since_ms = 0;
   };
 
   caf::typed_response_promise<rules::injected> inject(rules::inject& in);
@@ -49,7 +51,8 @@ class ingress : public pinned<ingress_interface::base> {
                                       const rules::inbound_message& m) const;
   bool waits_for_admission(const rules::inject& in);
   void route_admitted(uint64_t source);
-  void route(rules::inject& in, const caf::typed_response_promise<rules::injected>& promise);
+  void route(rules::inject& in, const caf::typed_response_promise<rules::injected>& promise,
+             uint64_t waited_s = 0);
   void answered(const accepted& a);
   void finish(job& j);
   mqtt::message_ptr make(const rules::inbound_message& m);

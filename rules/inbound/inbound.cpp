@@ -216,19 +216,19 @@ void on(self_ptr self, dead_letters_written& b) {
 }
 
 void end_undelivered(self_ptr self, const source_ptr& from, undelivered failed) {
-  const auto& s = self->state;
+  auto& s = self->state;
+  s.counters.expired += std::exchange(failed.expired, 0);
   const auto receipts = failed.take_receipts(
       failed.dead.empty() ? dead_letter_count{} : letters_of(s), s.config.rule);
   if (receipts.empty()) {
     ack(self, from, std::move(failed.discarded));
     return write_dead_letters(self, from, std::move(failed.dead));
   }
-  ++self->state.reporting;
+  ++s.reporting;
   const auto held = std::make_shared<undelivered>(std::move(failed));
-  self->state.config.commands.report(receipts,
-                                     [to = caf::actor_cast<caf::actor>(self), from, held](bool ok) {
-                                       post(to, receipts_written{from, std::move(*held), ok});
-                                     });
+  s.config.commands.report(receipts, [to = caf::actor_cast<caf::actor>(self), from, held](bool ok) {
+    post(to, receipts_written{from, std::move(*held), ok});
+  });
 }
 
 // Without their receipts the messages return to the queue, so that the others need not wait.
@@ -238,7 +238,8 @@ void on(self_ptr self, receipts_written& w) {
   for (size_t n = std::exchange(s.reporting_calls, 0); n > 0; --n) receive_next(self, s.from);
   if (w.ok) return end_undelivered(self, w.from, std::move(w.failed));
   set_state(self, "retrying", "a rule for receipts does not accept them now");
-  nack(self, w.from, give_back(w.failed.take_returning(), s.config.rule));
+  const auto& r = s.config.rule;
+  nack(self, w.from, give_back(w.failed.take_returning(r, s.config.wall_ms()), r));
   write_dead_letters(self, w.from, std::move(w.failed.dead));
 }
 
@@ -312,7 +313,6 @@ void inject_batch(self_ptr self, const source_ptr& from, sorted_batch b) {
 void pass_on(self_ptr self, const source_ptr& from, std::vector<queue_message> messages) {
   auto& s = self->state;
   auto b = sort_out(std::move(messages), s.config.rule, s.config.wall_ms());
-  s.counters.expired += b.failed.discarded.size();
   end_undelivered(self, from, std::move(b.failed));
   if (b.inject.empty()) return receive_next(self, from);
   inject_batch(self, from, std::move(b));

@@ -43,6 +43,12 @@ void undelivered::discard(std::optional<failed_command> receipt, queue_message m
   discarded.push_back(std::move(m));
 }
 
+void undelivered::add_expired(queue_message m, const proto::Rule& r) {
+  ++expired;
+  auto receipt = receipt_for(m, r, failed_command::kind::expired, "");
+  discard(std::move(receipt), std::move(m));
+}
+
 void undelivered::add_dead(std::optional<failed_command> receipt, queue_message m,
                            const proto::Rule& r, std::string reason, int64_t now_ms) {
   auto letter = letter_of(m, r, std::move(reason), now_ms);
@@ -63,8 +69,16 @@ std::vector<failed_command> undelivered::take_receipts(dead_letter_count kept,
   return all;
 }
 
-std::vector<queue_message> undelivered::take_returning() {
-  std::vector<queue_message> back = std::exchange(discarded, {});
+std::vector<queue_message> undelivered::take_returning(const proto::Rule& r, int64_t now_ms) {
+  std::vector<queue_message> back;
+  for (queue_message& m : std::exchange(discarded, {})) {
+    if (m.attempt >= inbound_attempts_max)
+      add_dead(std::nullopt, std::move(m), r,
+               "it has expired or no device receives it, and a rule does not accept the receipts",
+               now_ms);
+    else
+      back.push_back(std::move(m));
+  }
   for (dead_delivery& d : std::exchange(dead, {})) {
     if (d.message.attempt >= inbound_attempts_max)
       dead.push_back(std::move(d));
@@ -86,8 +100,7 @@ sorted_batch sort_out(std::vector<queue_message> messages, const proto::Rule& r,
   sorted_batch b;
   for (auto& m : messages) {
     if (expired(m, now_ms)) {
-      auto receipt = receipt_for(m, r, failed_command::kind::expired, "");
-      b.failed.discard(std::move(receipt), std::move(m));
+      b.failed.add_expired(std::move(m), r);
       continue;
     }
     check_body(m, r);
@@ -101,6 +114,8 @@ sorted_batch sort_out(std::vector<queue_message> messages, const proto::Rule& r,
       // A message for one client is never retained.
       const inbound_message& made = b.inject.back();
       m.retained = made.retain && !second_topic(made.topic).starts_with("/p2p/");
+      // The broker counts its lifetime from now at the latest, and judge() must agree.
+      if (made.expiry_s && (m.born_ms <= 0 || m.born_ms > now_ms)) m.born_ms = now_ms;
       b.injected.push_back(std::move(m));
     }
   }
@@ -114,6 +129,10 @@ verdict judge(std::vector<queue_message> injected, const std::vector<injection>&
     auto& m = injected[i];
     // A message without a result is delivered again.
     auto result = i < results.size() ? results[i] : injection::refused;
+    if (result == injection::no_receiver && expired(m, now_ms)) {  // it has waited in the broker
+      v.failed.add_expired(std::move(m), r);
+      continue;
+    }
     if (result == injection::no_receiver && m.retained) result = injection::met;  // it is stored
     switch (result) {
       case injection::met:

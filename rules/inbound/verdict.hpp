@@ -46,17 +46,19 @@ struct undelivered {
   std::vector<failed_command> receipts;  // of the discarded ones
   std::vector<queue_message> discarded;  // to be acknowledged once the receipts are stored
   std::vector<dead_delivery> dead;       // the same, and once the letters are on disk
+  uint64_t expired = 0;                  // of the discarded ones
 
   void discard(std::optional<failed_command> receipt, queue_message m);
+  void add_expired(queue_message m, const proto::Rule& r);
   void add_dead(std::optional<failed_command> receipt, queue_message m, const proto::Rule& r,
                 std::string reason, int64_t now_ms);
 
   // Those to send now. A message without room among the dead letters returns to the queue, so it
   // has a receipt only at its first delivery, and before the queue gives up on it.
   std::vector<failed_command> take_receipts(dead_letter_count kept, const proto::Rule& r);
-  // For when the receipts were not stored. Leaves the dead letters that the queue may not deliver
-  // again.
-  std::vector<queue_message> take_returning();
+  // For when the receipts were not stored. What the queue may not deliver again stays, as a dead
+  // letter.
+  std::vector<queue_message> take_returning(const proto::Rule& r, int64_t now_ms);
 };
 
 // Makes queue_message::unreadable and unreadable_property agree.
@@ -65,7 +67,7 @@ void check_body(queue_message& m, const proto::Rule& r);
 struct sorted_batch {
   std::vector<inbound_message> inject;
   std::vector<queue_message> injected;  // their deliveries, in the same order
-  undelivered failed;                   // the discarded ones have expired
+  undelivered failed;
 };
 sorted_batch sort_out(std::vector<queue_message> messages, const proto::Rule& r, int64_t now_ms);
 

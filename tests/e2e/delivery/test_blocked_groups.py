@@ -1,9 +1,13 @@
 """topics.shared_groups[].when_blocked: what publishers see when a declared group is full."""
 
+import json
+import time
+
 import pytest
 
 from kit.node import await_equal, merge, wait_until
 from kit.operator import reload, rewrite
+from kit.receipts import DOWN, ON, RECEIPTS
 from kit.rules import FAST, await_rule, check
 from kit.workers import JOBS, connect, figures, send, shares, work, worker
 
@@ -98,6 +102,26 @@ def test_an_inbound_rule_pauses_at_a_full_group(deploy, make_mosquitto):
     assert work(worker(node, "member", False), 3 * CAP) == list(range(3 * CAP))
     assert work(watcher, 2 * CAP) == list(range(CAP, 3 * CAP))
     await_rule(node, "down", sent=2 * CAP, refused=0, deadLetters=0)
+
+
+def test_an_inbound_message_ages_while_it_waits_at_a_full_group(deploy):
+    down = DOWN | {"topic": "t", "unroutable": "dead_letter"}
+    node = deploy.single(group() | ON | {"rules": [RECEIPTS, down]})
+    send(node, range(CAP))
+    await_blocked(node)
+    watcher = watch(node)
+    for number, lifetime in enumerate(["2", "600"], CAP):
+        properties = {"dunlinCommandId": str(number), "mqtt5MsgExpireInterval": lifetime}
+        node.api.queue_put("down", str(number), properties | {"mqttSecondTopic": "/0"})
+    await_rule(node, "down", taken=2)
+    time.sleep(4)  # beyond the shorter lifetime
+
+    assert work(worker(node, "member", False), CAP + 1) == [*range(CAP), CAP + 1]
+    lasting = watcher.take()
+    assert int(lasting.payload) == CAP + 1 and lasting.props["message_expiry"] <= 598
+    (receipt,) = [json.loads(m.body) for m in node.api.queue_drain("r", "g", len)]
+    assert (receipt["commandId"], receipt["state"]) == (str(CAP), "expired")
+    await_rule(node, "down", sent=1, expired=1, deadLetters=0, lag=0)
 
 
 def test_a_full_group_stores_what_was_routed_and_wills(deploy):

@@ -81,7 +81,7 @@ class InboundTest : public ::testing::Test {
       reported_.insert(reported_.end(), all.begin(), all.end());
       done(stores_receipts_);
     };
-    c.wall_ms = [] { return int64_t{1'000'000}; };
+    c.wall_ms = [this] { return now_ms_; };
     actor_ = spawn_inbound(system_, std::move(c));
     sched_.run();
   }
@@ -145,6 +145,7 @@ class InboundTest : public ::testing::Test {
   inbound_actor actor_;
   std::vector<failed_command> reported_;
   bool stores_receipts_ = true;
+  int64_t now_ms_ = 1'000'000;
 };
 
 TEST_F(InboundTest, AcknowledgesWhatIsMetAndNeverBefore) {
@@ -282,6 +283,37 @@ TEST_F(InboundTest, ADeadLetterIsWrittenWithoutItsReceiptBeforeTheQueueGivesUp) 
   EXPECT_EQ(acked(), list{"2"});
   ASSERT_EQ(queue_->nacks.size(), 1u);
   EXPECT_EQ(queue_->nacks[0].message.receipt, "1");
+}
+
+TEST_F(InboundTest, AnExpiredMessageWithoutItsReceiptIsADeadLetterBeforeTheQueueGivesUp) {
+  rule_.set_commands(true);
+  stores_receipts_ = false;
+  start();
+  const std::vector<property> short_lived{{"dunlinCommandId", "a"},
+                                          {"mqtt5MsgExpireInterval", "1"}};
+  std::vector both{message("1", inbound_attempts_max - 1, short_lived),
+                   message("2", inbound_attempts_max, short_lived)};
+  for (queue_message& m : both) m.born_ms = 1;
+  give(both);
+  settle_spool();
+  EXPECT_EQ(store_->count_dead_letters("in").messages, 1u);
+  EXPECT_EQ(acked(), list{"2"});
+  ASSERT_EQ(queue_->nacks.size(), 1u);
+  EXPECT_EQ(queue_->nacks[0].message.receipt, "1");
+}
+
+TEST_F(InboundTest, WhatExpiresInTheBrokerIsNoDeadLetterWhateverTheClockOfTheBackend) {
+  start(proto::Rule::DEAD_LETTER);
+  std::vector<queue_message> all;
+  for (const int64_t born_ms : {int64_t{0}, now_ms_, now_ms_ + 60'000})
+    all.emplace_back(message("1", 1, {{"mqtt5MsgExpireInterval", "5"}})).born_ms = born_ms;
+  give(all);
+  now_ms_ += 5000;
+  answer({injection::no_receiver, injection::no_receiver, injection::no_receiver});
+  settle_spool();
+  EXPECT_EQ(status().expired, 3u);
+  EXPECT_EQ(acked().size(), 3u);
+  EXPECT_EQ(store_->count_dead_letters("in").messages, 0u);
 }
 
 TEST_F(InboundTest, ARedeliveryThatReachesNobodyIsUnconfirmed) {
