@@ -172,6 +172,10 @@ bool worker::change(send_op& s) {
 bool worker::change(ack_op& a) {
   if (store_->faulty()) {
     a.result = {outcome::retry, 0, "the queue's disk cannot be written"};
+    // The rule may give up, and then they must come again.
+    constexpr std::chrono::minutes again_after{1};
+    for (const auto& m : a.messages)
+      store_->nack(a.topic, a.group, m.receipt, clock::now() + again_after);
     return false;
   }
   std::vector<std::string> wrong;

@@ -340,6 +340,12 @@ void embedded_store::take_again(const receive_request& what, group_state& g, tim
   while (to.messages.size() < what.messages_max && to.bytes < receive_bytes_max &&
          !g.by_time.empty() && g.by_time.begin()->first <= now) {
     const auto sequence = g.by_time.begin()->second;
+    if (const auto is_held = g.out[sequence].renews.lock(); is_held && (*is_held)()) {
+      g.by_time.erase(g.by_time.begin());
+      g.out[sequence].visible = now + what.invisible;
+      g.by_time.emplace(now + what.invisible, sequence);
+      continue;
+    }
     std::string value;
     const auto s =
         db_->Get({}, db_.family(messages_family), message_key(what.topic, sequence), &value);
@@ -414,7 +420,7 @@ void embedded_store::deliver(const receive_request& what, group_state& g, delive
   m.receipt = receipts_.write(what.topic, what.group, d);
   delivery& out = g.out[d.sequence];
   m.attempt = out.counted + 1;
-  out = {visible, d.attempt, m.attempt};
+  out = {visible, d.attempt, m.attempt, what.renews};
   g.by_time.emplace(visible, d.sequence);
 }
 
@@ -469,6 +475,7 @@ bool embedded_store::nack(const std::string& topic, const std::string& group,
   if (out->second.attempt != d->attempt) return false;
   g.by_time.erase({out->second.visible, d->sequence});
   out->second.visible = visible;
+  out->second.renews.reset();
   if (!counts && out->second.counted > 0) --out->second.counted;
   g.by_time.emplace(visible, d->sequence);
   return true;

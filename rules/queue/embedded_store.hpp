@@ -72,6 +72,8 @@ class embedded_store {
     time_point visible;
     uint32_t attempt = 0;  // names the delivery in its receipt
     uint32_t counted = 0;  // the attempts that count toward attempts_max
+    // Of the call that took it. While that says so, the message stays invisible.
+    decltype(receive_request::renews) renews = {};
   };
   struct group_state {
     uint64_t low = 0;                  // the first message that is not acknowledged

@@ -170,6 +170,27 @@ TEST_F(EmbeddedStoreTest, ReceiptsFromBeforeARestartAreGoodUntilTheMessageIsDeli
   EXPECT_EQ(bodies(take("g")), "3");
 }
 
+TEST_F(EmbeddedStoreTest, AMessageStaysInvisibleWhileARuleHoldsIt) {
+  for (const char* body : {"1", "2", "3"}) send(body);
+  bool runs = true;
+  const auto renews = std::make_shared<const std::function<bool()>>([&runs] { return runs; });
+  const auto held = store_->take({.topic = "t", .group = "g", .renews = renews}, now_);
+  ASSERT_EQ(bodies(held), "123");
+  for (int n = 0; n < 3; ++n) {
+    advance(1h);
+    EXPECT_EQ(bodies(take("g")), "");
+    EXPECT_GT(store_->next_visible("t", "g"), now_);
+  }
+  ack("g", {held[0]});
+  EXPECT_TRUE(store_->nack("t", "g", held[1].receipt, now_));
+  const auto returned = take("g");
+  EXPECT_EQ(bodies(returned), "2");
+  ack("g", returned);
+  runs = false;
+  advance(1h);
+  EXPECT_EQ(bodies(take("g")), "3");
+}
+
 TEST_F(EmbeddedStoreTest, AnUnsignedReceiptIsRefusedAlsoAfterARestart) {
   send("1");
   take("g");
