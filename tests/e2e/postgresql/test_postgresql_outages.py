@@ -3,6 +3,7 @@
 import time
 
 import pytest
+from kit.commands import Commands
 from kit.node import await_equal, wait_until
 from kit.postgresql_nodes import get, troubles
 from kit.sessions import clean
@@ -49,6 +50,22 @@ def test_a_client_that_tries_to_return_in_time_keeps_its_session_and_has_no_will
     assert watcher.take().payload == b"absent"
     watcher.expect_nothing(1)
     assert not knock("absent").expect("connack").session_present
+
+
+def test_an_extended_session_exists_before_the_sweep_has_reached_it(database, make_node):
+    node = make_node(database.config() | {"commands": {"enabled": True}})
+    for name in ("extended", "ended"):
+        Wire.open(node.port, name, 5, clean=False, props={"session_expiry": 600}).disconnect()
+    await_equal(lambda: database.sql("SELECT count(*) FROM dunlin.session WHERE node IS NULL"), "2")
+    # The sweep goes by `due`, which stays ten minutes ahead.
+    database.sql("""
+        INSERT INTO dunlin.outage VALUES (now() - interval '1 hour', now());
+        UPDATE dunlin.session SET expires = now() - interval '1 s' WHERE client_id = 'extended';
+        UPDATE dunlin.session SET expires = now() - interval '2 h' WHERE client_id = 'ended'""")
+    assert Commands(node.api, "extended").put("1")["state"] == "queued"
+    assert Commands(node.api, "ended").put("1")["reason"] == "no_session"
+    assert node.api.get("/api/v1/clients/extended")[0] == 200
+    assert node.api.get("/api/v1/clients/ended")[0] == 404
 
 
 def test_a_silent_database_is_a_trouble_before_the_lease_ends(make_postgresql, make_node):

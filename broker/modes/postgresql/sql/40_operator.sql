@@ -96,7 +96,7 @@ LANGUAGE plpgsql SET enable_seqscan = off AS $$
 DECLARE s session; r session_summary;
 BEGIN
   SELECT * INTO s FROM session WHERE id = session_id;
-  IF NOT FOUND OR NOT s.stored OR s.client_id IS NULL OR s.expires <= now() THEN RETURN; END IF;
+  IF NOT FOUND OR NOT s.stored OR s.client_id IS NULL OR has_expired(s.expires, s.expiry_s) THEN RETURN; END IF;
   r := summarize(s, NULL, 10000);
   r.owner := (SELECT name FROM node WHERE id = s.node AND NOT expelled);
   RETURN NEXT r;
@@ -130,7 +130,8 @@ DECLARE s session; r session_summary;
 BEGIN
   FOR s IN SELECT * FROM (SELECT * FROM session WHERE dropped > 0 ORDER BY dropped DESC LIMIT 10000) t
       WHERE t.drops_queue = t.queue AND t.stored
-        AND (t.client_id IS NULL OR t.node = n OR t.node IS NULL AND t.expires > now()) LIMIT most LOOP
+        AND (t.client_id IS NULL OR t.node = n OR t.node IS NULL AND NOT has_expired(t.expires, t.expiry_s))
+      LIMIT most LOOP
     r := summarize(s, '{}', 32);
     r.owner := (SELECT name FROM node WHERE id = s.node);
     RETURN NEXT r;
@@ -203,8 +204,8 @@ BEGIN
     IF pattern IS NOT NULL THEN
       keys := ARRAY(SELECT x.key FROM subscription x WHERE x.queue = s.queue AND encode(x.filter, 'escape') ~ pattern);
     END IF;
-    IF has_part(s.client_id, part, ignores_case) AND s.node IS NULL AND s.stored AND s.expires > now()
-        AND substr(s.client_id, 1, length(prefix)) = prefix
+    IF has_part(s.client_id, part, ignores_case) AND s.node IS NULL AND s.stored
+        AND NOT has_expired(s.expires, s.expiry_s) AND substr(s.client_id, 1, length(prefix)) = prefix
         AND (of_user = '' OR s.user_name = of_user) AND (pattern IS NULL OR keys <> '{}') THEN
       EXIT WHEN listed = most;
       listed := listed + 1;
@@ -223,13 +224,13 @@ CREATE FUNCTION sessions_of_user(of_user bytea, after_name bytea, most int) RETU
 LANGUAGE plpgsql SET enable_seqscan = off AS $$
 BEGIN
   RETURN QUERY SELECT s.client_id FROM (
-      SELECT t.client_id, t.user_name, t.expires FROM session t WHERE t.node IS NOT NULL AND t.stored
+      SELECT t.client_id, t.user_name, t.expires, t.expiry_s FROM session t WHERE t.node IS NOT NULL AND t.stored
       UNION ALL
-      SELECT t.client_id, t.user_name, t.expires FROM session t
+      SELECT t.client_id, t.user_name, t.expires, t.expiry_s FROM session t
         WHERE t.node IS NULL AND t.stored AND t.user_name <> ''
           AND substr(t.user_name, 1, 128) = substr(of_user, 1, 128)) s
     WHERE s.user_name = of_user AND s.client_id > after_name
-      AND (s.expires IS NULL OR s.expires > now())
+      AND NOT has_expired(s.expires, s.expiry_s)
     ORDER BY s.client_id LIMIT most;
 END $$;
 

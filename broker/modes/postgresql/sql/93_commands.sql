@@ -63,7 +63,7 @@ BEGIN
         (SELECT count(x.content) FROM command x WHERE u.counts AND x.is_open AND x.client = u.id),
         CASE WHEN s.owner IS NOT NULL OR s.is_kept THEN coalesce(s.user_name, '') END
       FROM unnest(clients, with_session, with_count) WITH ORDINALITY u(id, wanted, counts, at) LEFT JOIN LATERAL (
-        SELECT x.user_name, x.stored AND coalesce(x.expires > now(), true) AS is_kept,
+        SELECT x.user_name, x.stored AND NOT has_expired(x.expires, x.expiry_s) AS is_kept,
           (SELECT o.id FROM node o WHERE o.id = x.node AND NOT o.expelled AND x.expires IS NULL) AS owner
         FROM session x WHERE x.id = u.id LIMIT 1) s ON true
       WHERE u.wanted;

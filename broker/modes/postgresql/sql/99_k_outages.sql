@@ -24,6 +24,10 @@ BEGIN
       FROM recent_outages() WHERE began < deadline));
 END $$;
 
+-- For those that only read a session, which the sweep may not have reached since an outage.
+CREATE FUNCTION has_expired(expires timestamptz, expiry_s bigint) RETURNS bool LANGUAGE sql STABLE AS $$
+  SELECT CASE WHEN expires <= now() THEN expiry_s = 0 OR after_outages(expires, expiry_s) <= now() ELSE false END $$;
+
 CREATE FUNCTION extend_deadlines(s session) RETURNS session LANGUAGE plpgsql AS $$
 BEGIN
   IF s.expires IS NULL THEN RETURN s; END IF;  -- its client is connected
@@ -44,5 +48,6 @@ END $$;
 COMMENT ON FUNCTION unrecorded_outage IS 'inherits';
 COMMENT ON FUNCTION recent_outages IS 'inherits';
 COMMENT ON FUNCTION after_outages IS 'inherits';
+COMMENT ON FUNCTION has_expired IS 'inherits';
 COMMENT ON FUNCTION extend_deadlines IS 'inherits';
 COMMENT ON FUNCTION forget_outages IS 'inherits';
