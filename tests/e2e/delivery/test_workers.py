@@ -169,6 +169,27 @@ def test_a_slow_worker_does_not_starve_a_hash_group(deploy: Deployment, leaves: 
 
 
 @deployments(POSTGRESQL)
+def test_a_young_hash_group_keeps_its_order_when_its_workers_leave(deploy: Deployment) -> None:
+    limits = {"queue_messages_max": 2000, "inflight_max": 10, "back_pressure": "none"}
+    group = {"group": "g", "filters": ["t/#"], "strategy": "hash_topic", "queue_messages_max": 9000}
+    node = deploy.single({"limits": limits, "topics": {"shared_groups": [group]}})
+    keys, a, b = 20, worker(node, "a", False), worker(node, "b", False)
+    send(node, range(keys), keys)
+    await_equal(lambda: sum(held for held, _ in holdings(node).values()), keys)
+    of_a, of_b = (work(w, int(holdings(node)[name][0]))[0] for name, w in [("a", a), ("b", b)])
+
+    # `a` gets 1,000 from the front, and `b` gets its own from behind the rest of those.
+    early, late = [of_a + keys * n for n in range(1200)], [of_b + keys * n for n in range(100)]
+    send(node, early + late, keys)
+    await_equal(lambda: [holdings(node)[name][0] for name in "ab"], [1000, 100])
+    b.disconnect()
+    await_equal(lambda: list(holdings(node)), ["a"])
+    a.disconnect()
+    await_equal(lambda: holdings(node), {})
+    assert by_key(work(worker(node, "c"), 1300), keys) == by_key(early + late, keys)
+
+
+@deployments(POSTGRESQL)
 @pytest.mark.parametrize("unsubscribes", [False, True])
 def test_the_sweep_locks_a_worker_and_its_group_in_the_order_of_an_append(
     deploy: Deployment, unsubscribes: bool

@@ -114,8 +114,9 @@ DECLARE g session; moved int := cardinality(lasts); base bigint;
 BEGIN
   SELECT * INTO g FROM session WHERE id = group_id FOR UPDATE;
   IF NOT FOUND THEN RETURN false; END IF;
-  -- Each message that was taken has left a free position, unless the group was created anew since.
-  IF to_front AND g.acked >= moved THEN
+  -- Unless the group was created anew since, it has given that many away. deal() also takes them from
+  -- beyond the front, which does not advance `acked`, so positions can become negative.
+  IF to_front AND g.next - g.messages >= moved THEN
     base := g.acked - moved; g.acked := base; g.sent := base;
   ELSE
     base := g.next; g.next := base + moved;
