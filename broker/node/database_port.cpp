@@ -144,7 +144,7 @@ void database_port::take_over_spools(spool::takeover::rule_source running) {
   takeover_ = std::make_unique<spool::takeover>(database_, *spool_, std::move(running));
   database_.observe_work([this](const postgresql::due_work& due) {
     spool_->send_due();
-    spool_->note_total(due.spooled_bytes);
+    spool_->note_total(due.spooled_bytes, node_.shared_settings()->has_queue_cap());
     // A node that leaves adopts nothing, and does not wait for what others have left.
     node_.context().draining ? spool_->set_abandoned({}) : takeover_->poll(due);
   });

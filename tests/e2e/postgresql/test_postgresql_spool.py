@@ -257,6 +257,25 @@ def test_large_offline_queues_take_no_room_from_a_spool(database, make_node, bac
     assert int(database.sql(BYTES)) >= bytes_max * 7 // 8  # the rest is for short queues
 
 
+@pytest.mark.parametrize("limits, shares", [({"queue_messages_max": 1000}, 10), ({}, 5)])
+def test_a_small_spool_keeps_accepting_beside_full_offline_queues(
+    database, make_node, backend, limits, shares
+):
+    bytes_max = 4 << 20
+    backend.status_for = lambda items: 503
+    config = {"rules": [OUTBOUND], "limits": limits}
+    node = make_node(database.config(bytes_max=bytes_max) | backend.config | config)
+    device, share = Wire.open(node.port, "d", 5), "x" * (bytes_max // 256)
+    assert publish(device, [share] * shares) == [0] * shares
+    has_backlog_at = time.monotonic() + 11
+    for n in range((230 - shares) // 3):  # to about nine tenths
+        offline(node, f"q{n}")
+        device.publish_acked(f"q{n}", share * 3)
+    assert int(database.sql(BYTES)) > bytes_max * 7 // 8
+    time.sleep(max(has_backlog_at - time.monotonic(), 1.6))  # the node also learns all sizes
+    assert publish(device, ["x"]) == [0]
+
+
 def test_dead_letters_are_one_list_for_all_nodes(database, make_cluster, backend):
     backend.status_for = lambda items: 422
     first, second = make_cluster(

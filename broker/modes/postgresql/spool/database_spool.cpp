@@ -227,15 +227,18 @@ void database_spool::survey(std::function<void(absl::StatusOr<totals>)> answer) 
 }
 
 // The last quarter is left to sessions, whose offline queues stop at 15/16 (sql/21_inboxes.sql).
-// Beside long queues, the last eighth is left to short ones.
-void database_spool::note_total(std::optional<uint64_t> bytes) {
+// Without a cap, queues can be long. Then the last eighth is left to short ones, but spools still
+// get a quarter of that: refusing their messages would free little.
+void database_spool::note_total(std::optional<uint64_t> bytes, bool has_queue_cap) {
   constexpr uint64_t warning_interval_ms = 60'000;
   const uint64_t queued_bytes = db_.health().queued_bytes;  // includes the spools
   const uint64_t now_ms = postgresql::boot_clock_ms();
   const std::lock_guard lock(mutex_);
   total_bytes_ = bytes.value_or(std::min(total_bytes_, queued_bytes));
-  is_short_of_space_ = bytes_max_ != 0 && (total_bytes_ >= bytes_max_ - bytes_max_ / 4 ||
-                                           queued_bytes >= bytes_max_ - bytes_max_ / 8);
+  const bool crowds_short_queues = !has_queue_cap && queued_bytes >= bytes_max_ - bytes_max_ / 8 &&
+                                   total_bytes_ >= bytes_max_ / 32;
+  is_short_of_space_ =
+      bytes_max_ != 0 && (total_bytes_ >= bytes_max_ - bytes_max_ / 4 || crowds_short_queues);
   if (!is_short_of_space_ || now_ms < next_warning_ms_) return;
   next_warning_ms_ = now_ms + warning_interval_ms;
   log::warn("database_spools_full",

@@ -5,7 +5,7 @@
 //
 //   auto s = std::make_shared<database_spool>(db, 20, 16 << 30);  // then as any rules::spool
 //   s->send_due();                                                // after each beat
-//   s->note_total(due.spooled_bytes);                             // likewise
+//   s->note_total(due.spooled_bytes, has_queue_cap);              // likewise
 //   s->flush();                                                   // before db.stop()
 //
 // One call with entries and one with dead letters are in flight while the next ones collect. While
@@ -69,7 +69,7 @@ class database_spool final : public rules::spool {
   // What abandoned() shows from now on.
   void set_abandoned(totals without_rule);
   // The size of all spools of the cluster, if the heartbeat could read it.
-  void note_total(std::optional<uint64_t> bytes);
+  void note_total(std::optional<uint64_t> bytes, bool has_queue_cap);
   // Writes the entries that have been held for too long, and the removals, which otherwise wait for
   // the next append.
   void send_due();
