@@ -51,7 +51,14 @@ void other_nodes::note_refusal(const std::string& address, const proto::Hello& t
       cluster::has_name_and_database(label, name) || (database_ && label == name);
   refusal r{now_ms() + again_ms, std::move(why)};
   if ((database_ || has_this_name) && !is_ready()) r.until_ms = now_ms() + again_while_starting_ms;
-  if (is_mute) r.until_ms = now_ms() + find_every_ms;
+  if (is_mute) {
+    r.until_ms = now_ms() + find_every_ms;
+    // It may be a hung node that has registered a name. The next question then recognizes it.
+    for (const std::string& registered : roster_.addresses())
+      options_.resolve(registered, [this, registered](const std::vector<std::string>& numeric) {
+        roster_.resolve(registered, numeric);
+      });
+  }
   if (database_ && (serves || is_mute)) r.by = outweighed::by_serving_node;
   if (serves && has_this_name) r.by = outweighed::never;
   refusals_[address] = std::move(r);

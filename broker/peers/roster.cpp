@@ -42,10 +42,23 @@ std::vector<roster::row> roster::registered() const {
   return all;
 }
 
+std::set<std::string> roster::addresses() const {
+  std::set<std::string> all;
+  for (const auto& [process, e] : entries_)
+    if (!e.last.address.empty()) all.insert(e.last.address);
+  return all;
+}
+
+void roster::resolve(const std::string& address, const std::vector<std::string>& numeric) {
+  if (numeric.empty()) return;  // a failed lookup does not show that a node has moved
+  for (auto& [process, e] : entries_)
+    if (e.last.address == address) e.resolved = numeric;
+}
+
 bool roster::has_only_expelled(const std::string& address) const {
   bool is_known = false;
   for (const auto& [process, e] : entries_) {
-    if (e.last.address != address) continue;
+    if (e.last.address != address && std::ranges::count(e.resolved, address) == 0) continue;
     if (!e.last.expelled) return false;
     is_known = true;
   }

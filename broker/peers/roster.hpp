@@ -9,6 +9,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -26,6 +27,7 @@ struct roster_entry {
   roster_row last;
   uint64_t first_read_ms = 0;
   std::optional<uint64_t> beat_seen_ms = {};
+  std::vector<std::string> resolved = {};  // the numeric forms of its address
 };
 
 class roster {
@@ -40,8 +42,10 @@ class roster {
   // Whether the sender has been seen beating, or has no lease and its last heartbeat is here.
   bool confirms(const proto::Hello& h) const;
   std::optional<int64_t> beat_of(const std::string& process) const;
-  std::vector<row> registered() const;  // not expelled
-  // Whether nodes have registered this address, and all of them were expelled.
+  std::vector<row> registered() const;      // not expelled
+  std::set<std::string> addresses() const;  // also of expelled nodes
+  void resolve(const std::string& address, const std::vector<std::string>& numeric);
+  // Whether nodes have registered this address or a name for it, and all of them were expelled.
   bool has_only_expelled(const std::string& address) const;
   // The nodes that still beat, and have been here long enough to have linked with all others.
   std::vector<row> established(uint64_t now_ms) const;

@@ -148,8 +148,9 @@ def test_a_seed_without_a_lease_tells_its_database_from_a_copy(database, pods, m
         cut_off.kill9()  # it would exit with an error when it hears of its expulsion
 
 
-def test_a_seed_that_hangs_holds_up_a_restart_only_until_it_is_expelled(pods):
-    (hung,) = pods.start(0)
+@pytest.mark.parametrize("host", ["127.0.0.1", "localhost"])
+def test_a_seed_that_hangs_holds_up_a_restart_only_until_it_is_expelled(pods, host):
+    (hung,) = pods.start(0, cluster={"advertise": pods.seeds[0].replace("127.0.0.1", host)})
     hung.process.send_signal(signal.SIGSTOP)
     try:
         pods.start(1)
