@@ -209,8 +209,9 @@ bool session_exchange::receive(const proto::Delayed& d, std::string_view message
   core::forwarded f;
   if (!core::take_forwarded(message, now_ms(), f)) return false;
   router& r = router::of_this_thread();
+  // An overdue message also needs a delay, because only delayed messages have their author checked.
   r.add(parts_.node, {.msg = std::move(f.msg),
-                      .delay_s = d.wait_s(),
+                      .delay_s = std::max(d.wait_s(), 1u),
                       .attachment = core::shared_text(d.author())});
   r.send_unanswered(parts_.node, {.what = core::publisher::kind::client,
                                   .is_answered = true,

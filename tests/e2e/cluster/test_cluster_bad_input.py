@@ -146,6 +146,21 @@ class Intruder:
             s.close()
 
 
+def test_the_author_of_an_overdue_delayed_message_is_checked_after_a_handover(make_cluster):
+    (node,) = make_cluster(1, {"cluster": {"secret": SECRET}}, no_database=True).nodes
+    door = node.client("door")
+    door.subscribe("door", 1)
+    removed_user = encode({1: 3, 2: "ann", 170: 1})  # a LoginRecord of the catalog
+    leaving = Intruder(node)
+    for sequence, (author, payload) in enumerate([(removed_user, b"denied"), (b"", b"allowed")], 1):
+        message = b"\0\4door" + payload
+        body = struct.pack("<IIH", len(message), 0, 1) + message  # broker/core/forwarded.cpp
+        leaving.ours.send(frame({1: sequence, 23: {1: 0, 2: "c", 3: author}}, body))
+    assert door.take().payload == b"allowed"
+    node.await_log("delayed_message_denied")
+    leaving.close()
+
+
 def test_a_node_that_never_reads_is_given_up(make_cluster):
     nodes = make_cluster(2, {"cluster": {"secret": SECRET}}, no_database=True).nodes
     with Traffic(nodes) as t:
