@@ -11,21 +11,32 @@ namespace {
 
 using operate::receiver_backlog;
 
+// Above this length, the expiry of a session deserves a warning. Devices often leave messages
+// behind, but then many have about as many. A backend's queue stands out from the others.
+uint64_t notable_messages(const std::vector<receiver_backlog>& all) {
+  constexpr uint64_t factor = 10, always_above = 100'000;
+  std::vector<uint64_t> lengths(receiver_backlog::listed_max,
+                                receiver_backlog::length_min.messages);
+  for (const receiver_backlog& b : all) lengths.push_back(b.length.messages);
+  std::ranges::sort(lengths, std::greater());
+  return std::min(factor * lengths[receiver_backlog::listed_max - 1], always_above);
+}
+
 // A connected receiver that slows its publishers stays near half of its cap.
-std::string warning_of(const receiver_backlog& b, std::optional<uint64_t> full_in_s) {
-  constexpr uint64_t soon_s = 3600, expiring_messages_min = 100'000;
+std::string warning_of(const receiver_backlog& b, std::optional<uint64_t> full_in_s,
+                       uint64_t notable) {
+  constexpr uint64_t soon_s = 3600;
   if (b.room_messages && !b.drops_oldest) {
     if (*b.room_messages == 0) return "full";
     const uint64_t room_min = b.is_connected ? b.length.messages / 3 : b.length.messages;
     if (*b.room_messages <= room_min || (full_in_s && *full_in_s < soon_s)) return "filling";
   }
-  // Devices often leave a few messages behind.
-  const bool matters =
-      b.of == receiver_backlog::kind::queue || b.length.messages > expiring_messages_min;
+  const bool matters = b.of == receiver_backlog::kind::queue || b.length.messages > notable;
   return matters && b.expires_in_s && *b.expires_in_s <= b.lifetime_s / 2 ? "expiring" : "";
 }
 
-Backlog describe_backlog(const receiver_backlog& b, std::optional<uint64_t> full_in_s) {
+Backlog describe_backlog(const receiver_backlog& b, std::optional<uint64_t> full_in_s,
+                         uint64_t notable) {
   constexpr const char* kinds[] = {"session", "group", "queue"};
   Backlog to;
   to.set_kind(kinds[static_cast<size_t>(b.of)]);
@@ -39,7 +50,7 @@ Backlog describe_backlog(const receiver_backlog& b, std::optional<uint64_t> full
   if (full_in_s) to.set_full_in_s(static_cast<double>(*full_in_s));
   if (b.expires_in_s) to.set_expires_in_s(static_cast<double>(*b.expires_in_s));
   to.set_dropped(static_cast<double>(b.dropped));
-  to.set_warning(warning_of(b, full_in_s));
+  to.set_warning(warning_of(b, full_in_s, notable));
   return to;
 }
 
@@ -55,6 +66,7 @@ void keep_worst(std::vector<Backlog>& all) {
 // The room also shrinks when other queues grow, so it tells more than the length does.
 void backlog_board::update(const std::vector<receiver_backlog>& all, uint64_t now_ms) {
   constexpr uint64_t window_min_ms = 6000, window_max_ms = 60'000;
+  const uint64_t notable = notable_messages(all);
   const std::lock_guard lock(mutex_);
   auto before = std::exchange(rooms_, {});
   receivers_.clear();
@@ -69,7 +81,7 @@ void backlog_board::update(const std::vector<receiver_backlog>& all, uint64_t no
     std::optional<uint64_t> full_in_s;
     if (now_ms >= since_ms + window_min_ms && room < then && room > 0)
       full_in_s = room * (now_ms - since_ms) / (then - room) / 1000;
-    receivers_.push_back(describe_backlog(b, full_in_s));
+    receivers_.push_back(describe_backlog(b, full_in_s, notable));
   }
   keep_worst(receivers_);
 }
@@ -78,7 +90,7 @@ void backlog_board::update_queues(const std::vector<receiver_backlog>& all) {
   const std::lock_guard lock(mutex_);
   queues_.clear();
   for (const receiver_backlog& b : all)
-    if (Backlog one = describe_backlog(b, std::nullopt); !one.warning().empty())
+    if (Backlog one = describe_backlog(b, std::nullopt, 0); !one.warning().empty())
       queues_.push_back(std::move(one));
   keep_worst(queues_);
 }

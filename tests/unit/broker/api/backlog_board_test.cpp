@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
+
 namespace dunlin::api {
 namespace {
 
@@ -39,6 +41,26 @@ TEST(BacklogBoard, WarnsBeforeALongQueueExpires) {
   EXPECT_EQ(shown({.length = {600, 0}, .expires_in_s = 50, .lifetime_s = 100}).warning(), "");
   EXPECT_EQ(shown({.length = {100'001, 0}, .expires_in_s = 50, .lifetime_s = 100}).warning(),
             "expiring");
+}
+
+TEST(BacklogBoard, WarnsBeforeAShorterQueueExpiresOnlyIfItStandsOut) {
+  const auto warnings = [](uint64_t of_backend, uint64_t of_devices) {
+    std::vector<receiver_backlog> all;
+    for (int n = 0; n < 20; ++n)
+      all.push_back({.name = std::to_string(n),
+                     .length = {n == 0 ? of_backend : of_devices, 0},
+                     .expires_in_s = 50,
+                     .lifetime_s = 100});
+    backlog_board board;
+    board.update(all, 0);
+    const Backlogs listed = board.show();
+    return std::ranges::count(listed.backlogs(), "expiring", &Backlog::warning);
+  };
+  EXPECT_EQ(warnings(5000, 0), 0);
+  EXPECT_EQ(warnings(5001, 0), 1);
+  EXPECT_EQ(warnings(60'000, 6000), 0);
+  EXPECT_EQ(warnings(60'001, 6000), 1);
+  EXPECT_EQ(warnings(100'001, 90'000), 1);
 }
 
 TEST(BacklogBoard, ListsATopicOnlyWhenItsMessagesWillSoonBeDeleted) {
