@@ -31,3 +31,4 @@ spec:
     requests: {cpu: "2", memory: 4Gi}
     limits: {memory: 4Gi}
   storage: {size: 50Gi}         # store.postgresql.bytes_max (16 GiB), dead rows, indexes and WAL
+                                # Set that key in dunlin.yaml to let long queues use more than 4 GiB.

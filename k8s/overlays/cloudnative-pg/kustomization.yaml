@@ -15,7 +15,6 @@ patches:
           - name: dunlin
             env:
             - {name: DUNLIN_STORE_POSTGRESQL_URL, value: "postgresql://dunlin@dunlin-db-rw/dunlin", valueFrom: null}
-            - {name: DUNLIN_STORE_POSTGRESQL_BYTES_MAX, value: 16GiB}  # long queues may use all of it
           volumes:
           - {name: postgresql-password, secret: {secretName: dunlin-db-app}}
           - {name: postgresql-ca, secret: {secretName: dunlin-db-ca}}

@@ -29,6 +29,11 @@ def test_the_cloudnative_pg_overlay_mounts_only_the_password_and_the_ca():
     assert variables_of(made)["PGSSLMODE"] == "verify-full"
 
 
+def test_the_cloudnative_pg_overlay_overrides_no_more_of_the_configuration_than_its_base():
+    base, made = (kustomize(ROOT / "k8s/overlays" / n) for n in ("postgresql-tls", "cloudnative-pg"))
+    assert variables_of(made).keys() <= {*variables_of(base), "DUNLIN_STORE_POSTGRESQL_URL"}
+
+
 def mount_secrets(made, secrets, root):
     """Writes the pod's Secret volumes below `root`, as the kubelet does."""
     pod = pod_of(made)
