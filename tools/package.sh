@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Makes the packages: tools/package.sh [FOLDER]   (default: packages)
-#   dunlin_VERSION_ARCH.deb            for Debian 12 and newer, with a service for systemd
+#   dunlin_VERSION_ARCH.deb            for the Debian that builds it and newer, with a service for systemd
 #   dunlin-VERSION-linux-ARCH.tar.gz   for any Linux with glibc 2.28 or newer; runs where it is unpacked
 #   dunlin-VERSION-linux-ARCH.debug    the symbols of the node, for the stack of a crash
 set -euo pipefail
@@ -90,12 +90,13 @@ cp tools/package/dunlin.service "$root/usr/lib/systemd/system/"
 cp tools/package/{preinst,postinst,prerm,postrm} "$root/DEBIAN/"
 chmod 755 "$root"/DEBIAN/*
 echo /etc/dunlin/dunlin.yaml >"$root/DEBIAN/conffiles"
+libraries=$(tools/package/depends.sh "$root"/usr/bin/* "$root"/usr/lib/dunlin/*)
 cat >"$root/DEBIAN/control" <<C
 Package: dunlin
 Version: $version
 Architecture: $architecture
 Maintainer: $maintainer
-Depends: libc6 (>= 2.36), libssl3 | libssl3t64, adduser
+Depends: $libraries, adduser
 Recommends: ca-certificates
 Section: net
 Priority: optional

@@ -398,6 +398,64 @@ def test_the_former_process_keeps_running_if_the_check_fails(machine):
     assert main_pid(machine) not in (0, former)
 
 
+def test_the_check_has_the_files_credentials_and_command_of_the_service(machine):
+    folder = machine.root / "etc/dunlin"
+    config, variables = folder / "dunlin.yaml", folder / "variables"
+    config.write_text(config.read_text().replace("127.0.0.1:1883", "0.0.0.0:1883"))
+    for secret in (folder / "key", variables):
+        secret.touch(0o600)
+    (folder / "key").write_text("s" * 32)
+    variables.write_text("DUNLIN_ACCESS={anonymous: true}\n")
+    drop_in = machine.root / "etc/systemd/system/dunlin.service.d/own.conf"
+    drop_in.parent.mkdir()
+    settings = """[Service]
+        EnvironmentFile = /etc/dunlin/variables
+        LoadCredential=key:/etc/dunlin/key
+        Environment="DUNLIN_HTTP_KEYS=[{name: ops, role: admin, secret_file: %d/key}]"
+        ExecStart=
+        ExecStart=/usr/bin/dunlin serve --watch \\
+          --config /etc/dunlin/dunlin.yaml"""
+    drop_in.write_text(settings)
+    assert machine.run("mount", "--make-rshared", "/")[0] == 0  # as on a host: credentials need it
+    former = main_pid(machine)
+    assert "does not start" not in install(machine)
+    running = main_pid(machine)
+    assert running not in (0, former)
+
+    drop_in.write_text(settings + " --set node.bogus=1")
+    assert "bogus" in install(machine) and main_pid(machine) == running
+    drop_in.write_text(settings)
+    variables.write_text(variables.read_text() + "DUNLIN_NODE_REACTORS=many\n")
+    assert "many" in install(machine) and main_pid(machine) == running
+    assert "dunlin-check" not in machine.run("systemctl", "list-units", "--all")[1]
+    assert (machine.root / "var/lib/dunlin").is_dir() and serves(machine, "/usr/bin/dunlin-load")
+
+
+def test_the_dependencies_are_the_highest_versions_that_a_file_needs(tmp_path):
+    versions = "GLIBC_2.9 GLIBC_2.41 GLIBC_2.99 OPENSSL_3.0.0 OPENSSL_3.3.0".split()
+    (tmp_path / "map").write_text("".join(f"{v} {{ f{n}; }};" for n, v in enumerate(versions)))
+
+    def library(name, source, *options):
+        run("gcc", "-shared", "-fPIC", "-o", name, "-xc", "-", *options, input=source, cwd=tmp_path)
+        return tmp_path / name
+
+    defined = "".join(f"void f{n}() {{}}" for n in range(len(versions)))
+    files = [library("libsystem.so", defined, "-Wl,--version-script=map")]
+    for n in (1, 0, 4, 3):  # 2.99 is only defined
+        files.append(library(f"{n}.so", f"void f{n}(); void g() {{ f{n}(); }}", "-L.", "-lsystem"))
+    assert run(ROOT / "tools/package/depends.sh", *files) == (
+        "libc6 (>= 2.41), libssl3 (>= 3.3.0) | libssl3t64 (>= 3.3.0)\n"
+    )
+
+
+def test_the_debian_package_declares_what_its_files_need(packages, tmp_path):
+    package = next(packages.glob("*.deb"))
+    run("dpkg-deb", "--extract", package, tmp_path)
+    files = [*tmp_path.glob("usr/bin/*"), *tmp_path.glob("usr/lib/dunlin/*")]
+    needed = run(ROOT / "tools/package/depends.sh", *files).strip()
+    assert run("dpkg-deb", "--field", package, "Depends") == f"{needed}, adduser\n"
+
+
 def test_the_debian_package_brings_a_service_and_its_manual(machine):
     config = machine.root / "etc/dunlin/dunlin.yaml"
     sample = "# - {name: local, transport: unix"
