@@ -92,6 +92,13 @@ std::optional<aligned_column> parse_aligned_header(std::string_view line,
   return found;
 }
 
+// In `dunlin slow`, a group has "-" for its address, which follows its name.
+bool is_group_row(std::string_view line, std::string_view id, aligned_column where) {
+  ++where.index;
+  return id.starts_with("$share/") && where.index < where.starts.size() &&
+         where.cell_of(line) == "-";
+}
+
 absl::Status read_aligned_rows(std::string_view text, const listing_lines& header,
                                aligned_column where, const std::string& column, client_ids& to) {
   to.file.header_line = header.number;
@@ -120,7 +127,7 @@ absl::Status read_aligned_rows(std::string_view text, const listing_lines& heade
       return client_file_error(line.number,
                                "this row is not aligned with its header. Hint: save the listing "
                                "again, or delete the row");
-    } else if ((where.index > 0 && *id == "-") ||
+    } else if ((where.index > 0 && *id == "-") || is_group_row(line.text, *id, where) ||
                (id->starts_with("rule ") && where.ends_early(line.text))) {
       to.skip(line.number, "a row without a client", line.text);
     } else if (auto added = to.add(line.number, *id); !added.ok()) {

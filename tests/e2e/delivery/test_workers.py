@@ -1,5 +1,6 @@
 """Workers behind a shared subscription that leave, restart or hang."""
 
+from pathlib import Path
 from urllib.parse import quote
 
 import pytest
@@ -230,9 +231,9 @@ def test_the_sweep_locks_a_worker_and_its_group_in_the_order_of_an_append(
 
 
 @deployments(POSTGRESQL)
-def test_the_drops_of_a_group_are_named(deploy: Deployment) -> None:
+def test_the_drops_of_a_group_are_named(deploy: Deployment, tmp_path: Path) -> None:
     group = {"group": "g", "queue_messages_max": 5}
-    near, far = deploy.pair({"topics": {"shared_groups": [group]}})
+    near, far = deploy.pair({"topics": {"shared_groups": [group]}, "commands": {"enabled": True}})
     worker(far, "away").go_offline()
     send(near, range(8))
 
@@ -245,7 +246,11 @@ def test_the_drops_of_a_group_are_named(deploy: Deployment) -> None:
         return [(e["what"], e["reason"], e["count"]) for e in found]
 
     await_equal(worst, [(JOBS, True, 3)])
-    assert JOBS in dunlin(far, "slow", "--by", "dropped")[1]
+    listing = dunlin(far, "slow", "--by", "dropped")[1]
+    assert JOBS in listing
+    (tmp_path / "slow").write_text(listing)
+    told = dunlin(far, "commands", "send", "--clients", tmp_path / "slow", "--id", "1", "t", "x")
+    assert "a row without a client" in told[2] and get(far, "commands")["commands"] == [], told
     assert events() == [("messages_dropped", "queue_full", 3)]
     assert any("messages_dropped" in line and JOBS in line for line in near.log().splitlines())
 
