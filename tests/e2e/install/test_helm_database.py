@@ -30,7 +30,8 @@ def test_the_cloudnative_pg_overlay_mounts_only_the_password_and_the_ca():
 
 
 def test_the_cloudnative_pg_overlay_overrides_no_more_of_the_configuration_than_its_base():
-    base, made = (kustomize(ROOT / "k8s/overlays" / n) for n in ("postgresql-tls", "cloudnative-pg"))
+    base = kustomize(ROOT / "k8s/overlays/postgresql-tls")
+    made = kustomize(ROOT / "k8s/overlays/cloudnative-pg")
     assert variables_of(made).keys() <= {*variables_of(base), "DUNLIN_STORE_POSTGRESQL_URL"}
 
 
