@@ -133,7 +133,7 @@ export async function user(page, name) {
     action: choice('Action', Object.entries(actions)),
   }, 'Add', async ({filter, effect, action}) => done(await add_grant(name, {filter, [effect]: action})));
   const remove = async () => {
-    if (!await sure(`Remove the user ${name}, with its password and permissions? Its clients cannot log in any more. Its sessions, queued messages and open commands remain, even for a later user of that name, until you purge it.`, 'Remove')) return;
+    if (!await sure(`Remove the user ${name}, with its password and permissions? Its clients cannot log in any more. Its sessions, queued messages and open commands remain until you purge it, or another user gets that name with another password or a token.`, 'Remove')) return;
     await call('DELETE', here).then(() => { location.hash = '#/access'; }, (e) => done(failure(e)));
   };
   const purge = async () => {

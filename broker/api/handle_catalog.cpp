@@ -227,7 +227,7 @@ void add_user(const std::shared_ptr<const provider>& p, const catalog_ptr& c, co
     return later.needs_purges() ? catalog_change(count_response(0)) : change;
   };
   later_users::change(
-      p, done,
+      p, c, done,
       [c, key = kind<User>::prefix + u.name(), edit](const auto& later, const respond& then) {
         change_item(c, key, then, [later, edit](const auto& items) { return edit(*later, items); });
       });

@@ -79,10 +79,11 @@ void change_item(const catalog_ptr& c, std::string key, const respond& done, cat
 // Adds to `changes` what removes this user of the catalog.
 absl::Status add_removal(const catalog::store& items, const catalog::Item& user,
                          std::vector<catalog::Item>& changes);
-// Ends the user's sessions on all nodes, and cancels its open commands. Responds with 200 if it
-// has.
-void purge_sessions_and_commands(const std::shared_ptr<const provider>& p, const std::string& user,
-                                 const respond& done);
+// Ends the sessions of a former user (broker/access/catalog/former_users.hpp) on all nodes, cancels
+// its open commands, forgets it, and responds with 200. Whenever the catalog has no former user of
+// the name, what is left may be that of a present one: the purge stops, and responds with 304.
+void purge_former_user(const std::shared_ptr<const provider>& p, const catalog_ptr& c,
+                       const std::string& name, const respond& done);
 // For an import, whose body is too large for the audit log to parse: records its success.
 respond with_audit_of_batch(const std::shared_ptr<const provider>& p, const request& r,
                             bool dry_run, const std::string& noun,

@@ -113,7 +113,7 @@ void import_users(const std::shared_ptr<const provider>& p, const catalog_ptr& c
     const bool has_default = roles->find(access::default_role) != nullptr;
     if (batch.dry_run()) return audit(import_batch(*c, batch, items, has_default).answer);
     const auto all = std::make_shared<const catalog::UserBatch>(std::move(batch));
-    later_users::change(p, audit, [c, all, has_default](const auto& later, const respond& then) {
+    later_users::change(p, c, audit, [c, all, has_default](const auto& later, const respond& then) {
       change_catalog(c, then, [c, all, has_default, later](const catalog::store& now) {
         return import_batch(*c, *all, now, has_default, later.get());
       });

@@ -46,9 +46,9 @@ class user_purge : public std::enable_shared_from_this<user_purge> {
         edit);
   }
 
-  // Without a response after each page of commands.
-  void run_to_end() {
-    runs_to_end_ = true;
+  // Only while this catalog has the former user, and without a response after each page.
+  void run_for_former_user(const catalog::store& items) {
+    former_in_ = &items;
     begin_pass();
   }
 
@@ -70,9 +70,10 @@ class user_purge : public std::enable_shared_from_this<user_purge> {
         [me = shared_from_this()](const absl::StatusOr<command::search_page>& page) {
           if (absl::IsInvalidArgument(page.status())) return me->finish(invalid_cursor());
           if (!page.ok()) return me->fail(std::string(page.status().message()));
+          if (!me->confirm_due()) return;
           const step then = join(page->records.size(), [me, next = page->next] {
-            me->runs_to_end_ && !next.empty() ? me->cancel_commands(next)
-                                              : me->report(absl::WebSafeBase64Escape(next));
+            me->former_in_ && !next.empty() ? me->cancel_commands(next)
+                                            : me->report(absl::WebSafeBase64Escape(next));
           });
           for (const command::Record& r : page->records) me->cancel(r, then);
         });
@@ -96,9 +97,19 @@ class user_purge : public std::enable_shared_from_this<user_purge> {
     };
   }
 
+  // Call it between finding something and deleting it. False: it has responded.
+  bool confirm_due() {
+    if (!former_in_) return true;
+    const auto former = catalog::find_former_user(*former_in_, user_);
+    if (former.ok() && !former->empty()) return true;
+    finish(former.ok() ? text_response(304, "") : disk_fault(former.status()));
+    return false;
+  }
+
   // -- sessions --
 
   void begin_pass() {
+    if (!confirm_due()) return;
     has_found_ = false;
     const auto me = shared_from_this();
     check_absent_nodes([me] {
@@ -158,6 +169,7 @@ class user_purge : public std::enable_shared_from_this<user_purge> {
   }
 
   void ask_other_nodes(const step& then) {
+    if (!confirm_due()) return;
     const auto me = shared_from_this();
     gather<UserPurged>(
         node_, {.method = "POST", .path = path_}, [me](const response& r) { me->finish(r); },
@@ -191,6 +203,7 @@ class user_purge : public std::enable_shared_from_this<user_purge> {
 
   void end_sessions(const client_ids& ids, size_t from, const step& then) {
     if (from == ids->size()) return then();
+    if (!confirm_due()) return;
     has_found_ = true;
     const size_t end = std::min(from + sessions_at_once_max, ids->size());
     const step one_ended = join(end - from, [me = shared_from_this(), ids, end, then] {
@@ -258,7 +271,8 @@ class user_purge : public std::enable_shared_from_this<user_purge> {
   std::atomic<uint32_t> sessions_{0}, commands_{0};
   int passes_ = 0;
   bool has_found_ = false;  // sessions, in the present pass
-  bool is_removed_ = false, runs_to_end_ = false;
+  bool is_removed_ = false;
+  const catalog::store* former_in_ = nullptr;  // null: an operator has asked for the purge
 };
 
 // The name is not empty, which would match every session: the router sees to that.
@@ -280,9 +294,18 @@ void purge_user(const std::shared_ptr<const provider>& p, const catalog_ptr& c, 
 
 }  // namespace
 
-void purge_sessions_and_commands(const std::shared_ptr<const provider>& p, const std::string& user,
-                                 const respond& done) {
-  std::make_shared<user_purge>(p, user, done)->run_to_end();
+void purge_former_user(const std::shared_ptr<const provider>& p, const catalog_ptr& c,
+                       const std::string& name, const respond& done) {
+  const auto forget = [name](const catalog::store& items) {
+    catalog_change change;
+    const absl::Status s = catalog::forget_former_user(items, name, change.items);
+    return s.ok() ? change : catalog_change(disk_fault(s));
+  };
+  const auto purge = std::make_shared<user_purge>(p, name, [=](const response& r) {
+    r.status == 200 ? change_item(c, std::string(catalog::user_kind) + name, done, forget)
+                    : done(r);
+  });
+  with_catalog(c, done, [purge](const auto& items) { purge->run_for_former_user(items); });
 }
 
 void add_user_purge(router& r, const std::shared_ptr<const provider>& p, const catalog_ptr& c) {

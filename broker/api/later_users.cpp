@@ -6,9 +6,11 @@
 
 namespace dunlin::api {
 
-void later_users::change(std::shared_ptr<const provider> p, respond done, attempt a) {
+void later_users::change(std::shared_ptr<const provider> p, catalog_ptr c, respond done,
+                         attempt a) {
   const auto later = std::make_shared<later_users>();
   later->node_ = std::move(p);
+  later->catalog_ = std::move(c);
   later->done_ = std::move(done);
   later->attempt_ = std::move(a);
   later->run();
@@ -19,8 +21,7 @@ absl::Status later_users::admit(const catalog_calls& c, const catalog::store& it
   const auto former = catalog::find_former_user(items, u.name());
   if (!former.ok() || former->empty()) return former.status();
   const bool has_moved = c.is_configured_user && c.is_configured_user(u.name());
-  if (!has_moved && !purged_.contains(u.name()) && !catalog::has_credential(*former, u))
-    unpurged_.insert(u.name());
+  if (!has_moved && !catalog::has_credential(*former, u)) unpurged_.insert(u.name());
   return catalog::forget_former_user(items, catalog::configured_kind, u.name(), changes);
 }
 
@@ -33,9 +34,8 @@ void later_users::run() {
 void later_users::purge_next() {
   if (unpurged_.empty()) return run();
   const std::string name = std::move(unpurged_.extract(unpurged_.begin()).value());
-  purged_.insert(name);
-  purge_sessions_and_commands(node_, name, [me = shared_from_this()](response r) {
-    r.status == 200 ? me->purge_next() : me->done_(std::move(r));
+  purge_former_user(node_, catalog_, name, [me = shared_from_this()](response r) {
+    r.status < 400 ? me->purge_next() : me->done_(std::move(r));
   });
 }
 

@@ -1,7 +1,7 @@
 // Purges a former user (broker/access/catalog/former_users.hpp) before the API gives its name to
 // a user with another password.
 //
-//   later_users::change(p, done, [](const auto& later, const respond& r) { change_catalog(...); });
+//   later_users::change(p, c, done, [](const auto& later, const respond& r) { ... });
 #pragma once
 
 #include <functional>
@@ -19,7 +19,7 @@ class later_users : public std::enable_shared_from_this<later_users> {
   using attempt = std::function<void(const std::shared_ptr<later_users>&, const respond&)>;
 
   // Runs `a`, and again after the purges that its editor has asked for.
-  static void change(std::shared_ptr<const provider> p, respond done, attempt a);
+  static void change(std::shared_ptr<const provider> p, catalog_ptr c, respond done, attempt a);
 
   // For a user that is being written. Adds to `changes` what forgets the former user.
   absl::Status admit(const catalog_calls& c, const catalog::store& items, const catalog::User& u,
@@ -32,9 +32,10 @@ class later_users : public std::enable_shared_from_this<later_users> {
   void purge_next();
 
   std::shared_ptr<const provider> node_;
+  catalog_ptr catalog_;
   respond done_;
   attempt attempt_;
-  std::set<std::string> unpurged_, purged_;
+  std::set<std::string> unpurged_;
 };
 
 }  // namespace dunlin::api

@@ -213,8 +213,10 @@ int add_user(const node_command& c, const std::string& path, const user_argument
 int remove_user(const node_command& c, const std::string& path, const std::string& name) {
   const int status = remove(c, path, name);
   if (status == ok)
-    std::cerr << "note: the user's sessions, queued messages and open commands remain, and a later "
-                 "user of that name gets them. Hint: to delete them, repeat this with --purge\n";
+    std::cerr
+        << "note: the user's sessions, queued messages and open commands remain, until another "
+           "user gets that name with another password or a token. Hint: to delete them, repeat "
+           "this with --purge\n";
   return status;
 }
 

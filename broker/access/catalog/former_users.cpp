@@ -23,6 +23,10 @@ bool has_credential(const std::string& hash, const User& u) {
 }
 
 absl::StatusOr<std::string> find_former_user(const store& items, const std::string& name) {
+  // Version 0.8 adds a user without forgetting the former one of access.users.
+  const auto present = items.find(std::string(user_kind) + name);
+  if (!present.ok()) return present.status();
+  if (*present && (*present)->user().sign_mode().empty()) return "";
   auto hash = hash_in_removal(items, std::string(user_kind) + name);
   if (!hash.ok() || !hash->empty()) return hash;
   return hash_in_removal(items, std::string(configured_kind) + name);

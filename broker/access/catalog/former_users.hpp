@@ -1,7 +1,6 @@
 // What the catalog remembers of a removed user: a hash of its password. A user that returns with
 // that password finds its sessions and open commands. Before the name gets another one, they are
-// purged (broker/api/later_users.hpp; configured_users.hpp and external_successors.hpp in
-// broker/node/identity/).
+// purged, by purge_former_user() of broker/api/handle_catalog.hpp.
 //
 // The hash is part of the removal of "user/NAME" or "configured/NAME", so it stays for 30 days.
 #pragma once

@@ -81,10 +81,7 @@ absl::Status catalog_service::open(const proto::Config& c) {
   converts_passwords_ = c.access().has_hash_passwords() && hash_passwords_;
   if (auto s = set_others(c.access()); !s.ok()) return s;
   if (auto s = open_items(c); !s.ok() || !items_) return s;
-  // External logins also look for a former user of access.users.
-  const auto is_read = [external = node_.shared_settings()->external_grants](const std::string& g) {
-    return is_for_logins(g) || (external && g.starts_with(catalog::configured_kind));
-  };
+  const auto is_read = std::bind_front(&catalog_service::is_read_by_logins, this);
   const catalog::Sums sums = items_->sums();
   if (std::ranges::none_of(sums.groups(), is_read, &catalog::Sum::group)) return absl::OkStatus();
   const bool was_offered = catalog::sources_of_this_node().items != nullptr;
@@ -164,6 +161,12 @@ absl::Status catalog_service::open_items(const proto::Config& c) {
   return absl::OkStatus();
 }
 
+// External logins also look for a former user of access.users.
+bool catalog_service::is_read_by_logins(const std::string& key) const {
+  return is_for_logins(key) ||
+         (key.starts_with(catalog::configured_kind) && node_.shared_settings()->external_grants);
+}
+
 // Logins go to a worker and to the disk only when they could find something there.
 void catalog_service::offer_to_logins() {
   const auto now = node_.shared_settings();
@@ -213,7 +216,8 @@ void catalog_service::on_change(const std::vector<catalog::changed>& all) {
   const auto has = [&](const auto& is_of_kind) {
     return std::ranges::any_of(all, is_of_kind, &catalog::changed::key);
   };
-  if (has(is_for_logins)) offer_to_logins();
+  if (has(std::bind_front(&catalog_service::is_read_by_logins, this))) offer_to_logins();
+  users_.contest_removals(all);
   if (has([](const std::string& key) { return key.starts_with("rule/"); })) rules_changed_();
   const auto check = [this, round = checks_.next()](const std::string& client_id) {
     caf::anon_send(node_.registry_for(client_id), check_bans{client_id, {true, true, round}});
@@ -278,8 +282,8 @@ void catalog_service::check_offline_clients(std::vector<std::string> users,
 
 void catalog_service::share(const std::shared_ptr<const api::provider>& p) {
   provider_ = p;
-  users_.start(p);
-  successors_.start(p);
+  users_.start(p, calls());
+  successors_.start(p, calls());
   replication_.start(provider_, /*compares=*/!database_);
   previous_secrets_.start(p);
   started_ = true;

@@ -62,6 +62,7 @@ class catalog_service {
   absl::Status open_items(const proto::Config& c);
   absl::Status set_others(const proto::Access& a);
   void on_change(const std::vector<catalog::changed>& all);
+  bool is_read_by_logins(const std::string& key) const;
   void offer_to_logins();
   void check_tokens_soon();
   void check_offline_clients(std::vector<std::string> users, operate::client_place from);
@@ -83,8 +84,8 @@ class catalog_service {
   std::function<void()> rules_changed_;
   std::optional<catalog_database> database_;
   catalog_writer writer_;
-  configured_users users_{node_.held_users, writer_};
-  external_successors successors_{writer_};
+  configured_users users_{node_.held_users, data_dir_ + "/user_names"};
+  external_successors successors_;
   previous_secrets previous_secrets_{writer_, database_};
   completion_sequence checks_;           // each ends when the sessions have checked one change
   std::atomic<bool> tokens_due_{false};  // the sessions will check their tokens soon

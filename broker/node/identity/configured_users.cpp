@@ -1,7 +1,10 @@
 #include "broker/node/identity/configured_users.hpp"
 
+#include <absl/strings/escaping.h>
+
 #include <algorithm>
 #include <chrono>
+#include <fstream>
 #include <utility>
 #include <vector>
 
@@ -9,6 +12,7 @@
 #include "broker/access/catalog/former_users.hpp"
 #include "broker/access/catalog/restricted_names.hpp"
 #include "broker/config/to_settings.hpp"
+#include "broker/guard/ban_writer.hpp"
 
 namespace dunlin {
 namespace {
@@ -44,17 +48,36 @@ absl::Status add_present_user(const catalog::store& items, const catalog::User& 
 
 // A user that has moved to the catalog is no former one.
 absl::Status add_absent_user(const catalog::store& items, const std::string& name,
-                             const Item& recorded, bool has_external_grants,
+                             const std::string& hash, bool has_external_grants,
                              std::vector<Item>& changes) {
+  const auto recorded = items.find_with_removed(key_of(name));
+  if (!recorded.ok()) return recorded.status();
+  if (*recorded && (*recorded)->what_case() == Item::WHAT_NOT_SET) return absl::OkStatus();
   const auto moved = items.find(std::string(catalog::user_kind) + name);
   Item& removal = changes.emplace_back();
-  removal.set_key(recorded.key());
-  if (moved.ok() && !*moved) removal.set_credential_hash(recorded.credential_hash());
+  removal.set_key(key_of(name));
+  if (moved.ok() && !*moved)
+    removal.set_credential_hash(hash.empty() && *recorded ? (*recorded)->credential_hash() : hash);
   removal.set_shared_its_name(!has_external_grants);
   return moved.status();
 }
 
 }  // namespace
+
+void configured_users::start(std::shared_ptr<const api::provider> p, api::catalog_ptr c) {
+  node_ = std::move(p);
+  catalog_ = std::move(c);
+  std::ifstream in(names_path_);
+  if (!node_->cluster || !in) return;
+  const auto last_run = std::make_shared<file>();
+  saved_names_.emplace();
+  for (std::string line; std::getline(in, line);) {
+    saved_names_->append(line).push_back('\n');
+    if (std::string name; absl::CUnescape(line, &name)) last_run->users.try_emplace(name);
+  }
+  const std::lock_guard lock(mutex_);
+  in_force_ = last_run;
+}
 
 // If the catalog has this credential as the present one, another node has done the purge.
 bool configured_users::is_later_user(const catalog::User& u, const catalog::store& items) const {
@@ -83,41 +106,122 @@ void configured_users::record(const proto::Config& c, const catalog::store& item
     now->users.emplace(u.name(), credential_of(u));
     if (has_certificate_users) now->is_restricted[u.name()] = u.role() != access::default_role;
   }
+  std::unique_lock lock(mutex_);
+  const bool is_start = std::exchange(items_, &items) == nullptr;
+  for (const auto& [name, u] : in_force_->users)
+    if (!now->users.contains(name) && !held_.contains(name))
+      omitted_[name] = catalog::credential_hash(u);
+  std::erase_if(held_, [&](const std::string& name) { return !now->users.contains(name); });
+  std::erase_if(adopted_, [&](const std::string& name) { return now->users.contains(name); });
+  published_.set(held_);
+  in_force_ = std::move(now);
+  if (is_start && !saved_names_) adopt_recorded_names(items);
+  const bool follows = is_start && !adopted_.empty() && node_->cluster;
+  request_write(std::move(lock));
+  if (follows) follow_departures({}, true);
+  if (!is_start) return;
+  // So that the first external logins already find the removals.
+  constexpr std::chrono::seconds wait_max{5};
+  lock = std::unique_lock(mutex_);
+  written_.wait_for(lock, wait_max, [this] { return omitted_.empty(); });
+}
+
+void configured_users::adopt_recorded_names(const catalog::store& items) {
+  const absl::Status s = catalog::for_each(items, configured_kind, [this](const Item& recorded) {
+    const std::string name = recorded.key().substr(configured_kind.size());
+    if (in_force_->users.contains(name)) return;
+    adopted_.insert(name);
+    omitted_.try_emplace(name);
+  });
+  if (!s.ok()) log::error("catalog_not_read", {{"error", std::string(s.message())}});
+}
+
+// In a rollout, the nodes that this one has joined contest its removals until the last has left.
+void configured_users::follow_departures(processes before, bool is_first) {
+  static constexpr std::chrono::seconds interval{1};
+  node_->cluster([this, before = std::move(before), is_first](const auto& cluster) {
+    if (!cluster) return node_->after(interval, [=, this] { follow_departures(before, is_first); });
+    processes remaining;
+    for (const operate::member_facts& m : cluster->others)
+      if ((m.standing == "alive" || m.standing == "suspected") &&
+          (is_first || before.contains({m.name, m.started_ms})))
+        remaining.emplace(m.name, m.started_ms);
+    if (remaining.size() < before.size() && !cluster->self.leaving) {
+      std::unique_lock lock(mutex_);
+      for (const std::string& name : adopted_) omitted_.try_emplace(name);
+      request_write(std::move(lock));
+    }
+    if (!remaining.empty())
+      node_->after(interval, [this, remaining] { follow_departures(remaining, false); });
+  });
+}
+
+void configured_users::contest_removals(const std::vector<catalog::changed>& all) {
+  const auto removes_own_user = [this](const catalog::changed& c) {
+    if (!c.key.starts_with(configured_kind) && !c.key.starts_with(catalog::user_kind)) return false;
+    const std::string name = c.key.substr(c.key.find('/') + 1);
+    Item item;
+    return in_force_->users.contains(name) && !held_.contains(name) &&
+           item.ParseFromString(c.bytes) && item.what_case() == Item::WHAT_NOT_SET;
+  };
   {
     const std::lock_guard lock(mutex_);
-    for (const auto& [name, u] : in_force_->users)
-      if (!now->users.contains(name) && !held_.contains(name))
-        omitted_[name] = catalog::credential_hash(u);
-    std::erase_if(held_, [&](const std::string& name) { return !now->users.contains(name); });
-    published_.set(held_);
-    in_force_ = std::move(now);
-    items_ = &items;
-    is_outdated_ = true;
-    if (std::exchange(is_running_, true)) return;
+    if (!items_ || !node_->cluster || std::ranges::none_of(all, removes_own_user)) return;
   }
+  node_->cluster([this](const std::optional<operate::cluster_facts>& cluster) {
+    if (!cluster || !cluster->self.leaving) request_write(std::unique_lock(mutex_));
+  });
+}
+
+void configured_users::request_write(std::unique_lock<std::mutex> lock) {
+  is_outdated_ = true;
+  if (std::exchange(is_running_, true)) return;
+  lock.unlock();
   write();
 }
 
 void configured_users::write() {
   std::unique_lock lock(mutex_);
   is_outdated_ = false;
-  const auto edit = [now = in_force_, held = held_](const catalog::store& items) {
+  const auto edit = [now = in_force_, held = held_,
+                     omitted = omitted_](const catalog::store& items) {
     api::catalog_change change;
     absl::Status s;
     for (const auto& [name, u] : now->users)
       if (!held.contains(name)) s.Update(add_present_user(items, u, change.items));
     for (const auto& [name, is_restricted] : now->is_restricted)
       s.Update(catalog::set_restricted_name(items, name, is_restricted, change.items));
-    s.Update(catalog::for_each(items, configured_kind, [&](const Item& recorded) {
-      const std::string name = recorded.key().substr(configured_kind.size());
-      if (!now->users.contains(name))
-        s.Update(add_absent_user(items, name, recorded, now->has_external_grants, change.items));
-    }));
+    for (const auto& [name, hash] : omitted) {
+      const auto again = now->users.find(name);
+      if (again == now->users.end() || (held.contains(name) && !is_recorded(items, again->second)))
+        s.Update(add_absent_user(items, name, hash, now->has_external_grants, change.items));
+    }
     return s.ok() ? change : api::catalog_change(api::disk_fault(s));
   };
   lock.unlock();
-  writer_.change({}, edit,
-                 [this](const api::response& r) { r.status == 200 ? purge_next() : try_again(r); });
+  catalog_->change({}, edit, [this](const api::response& r) {
+    if (r.status != 200) return try_again(r);
+    catalog_->on_worker([this] {
+      if (node_->cluster) save_names();
+      purge_next();
+    });
+  });
+}
+
+// Without the held names: after a restart, they have to be held again.
+void configured_users::save_names() {
+  std::string text;
+  {
+    const std::lock_guard lock(mutex_);
+    if (is_outdated_) return;
+    for (const auto& [name, u] : in_force_->users)
+      if (!held_.contains(name)) text += absl::CEscape(name) + '\n';
+  }
+  if (text == saved_names_) return;
+  if (const absl::Status s = guard::replace_file(names_path_, text); s.ok())
+    saved_names_ = text;
+  else
+    log::warn("configured_users_not_recorded", {{"error", std::string(s.message())}});
 }
 
 void configured_users::purge_next() {
@@ -126,10 +230,11 @@ void configured_users::purge_next() {
     lock.unlock();
     return write();
   }
+  omitted_.clear();
+  written_.notify_all();
   const auto next = std::ranges::find_if(
       held_, [&](const std::string& name) { return in_force_->users.contains(name); });
   if (next == held_.end()) {
-    std::erase_if(omitted_, [&](const auto& entry) { return !held_.contains(entry.first); });
     is_running_ = has_failed_ = false;
     return;
   }
@@ -140,16 +245,15 @@ void configured_users::purge_next() {
     {
       const std::lock_guard held(mutex_);
       held_.erase(name);
-      omitted_.erase(name);
       published_.set(held_);
     }
     write();
   };
   if (!is_due) return release();
-  api::purge_sessions_and_commands(node_, name, [this, name, release](const api::response& r) {
-    if (r.status != 200) return try_again(r);
+  api::purge_former_user(node_, catalog_, name, [this, name, release](const api::response& r) {
+    if (r.status >= 400) return try_again(r);
     release();
-    log::info("former_user_purged", {{"user", name}});
+    if (r.status == 200) log::info("former_user_purged", {{"user", name}});
   });
 }
 

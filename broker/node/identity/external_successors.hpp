@@ -7,26 +7,20 @@
 #include <set>
 #include <string>
 
-#include "broker/api/provider.hpp"
-#include "broker/node/identity/catalog_writer.hpp"
+#include "broker/api/handle_catalog.hpp"
 
 namespace dunlin {
 
 class external_successors {
  public:
-  explicit external_successors(catalog_writer& writer) : writer_(writer) {}
-
-  void start(std::shared_ptr<const api::provider> p);
+  void start(std::shared_ptr<const api::provider> p, api::catalog_ptr c);
   // Any thread. After a failure, the next login tries again.
   void purge(const std::string& name);
 
  private:
-  void forget(const std::string& name);
-  void end(const std::string& name, const api::response& r);
-
-  catalog_writer& writer_;
   std::mutex mutex_;                           // of the rest
   std::shared_ptr<const api::provider> node_;  // null: the node is starting
+  api::catalog_ptr catalog_;
   std::set<std::string> running_;
 };
 

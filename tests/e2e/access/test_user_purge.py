@@ -1,11 +1,13 @@
 """A purge deletes a user with its sessions and open commands."""
 
 import json
+import shutil
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 from kit.commands import Commands, search
-from kit.deployment import DISK, NO_DATABASE, POSTGRESQL, deployments
+from kit.deployment import DISK, NO_DATABASE, POSTGRESQL, both_clusters, deployments
 from kit.node import wait_until
 from kit.operator import dunlin, reload, rewrite
 from kit.outside_logins import SECRET, base64url, token
@@ -23,6 +25,7 @@ CONFIG = {
     "product": {"keys": [{"id": "LTAI5tTest", "secret": ADMIN}], "topics": ["home"]},
     "commands": {"enabled": True},
 }
+WITHOUT_COMMANDS = CONFIG | {"commands": {"enabled": False}}  # they need a database in a cluster
 
 
 def start(deploy, config=CONFIG):
@@ -322,3 +325,105 @@ def test_a_user_moves_from_the_file_to_the_catalog_and_back(deploy):
         add_user([node], "last")
     call(node, "DELETE", "/users/bob")
     assert phone(node, "tablet", "bob").connack.session_present
+
+
+def listing(access=CONFIG["access"], **passwords):
+    users = [{"name": name, "password": text} for name, text in passwords.items()]
+    return access | {"users": [*access["users"], *users]}
+
+
+def restart(node, access, has_empty_disk=False):
+    node.stop()
+    if has_empty_disk:
+        shutil.rmtree(node.data_dir)
+    node.config["access"] = access
+    node.start().api.key = ADMIN
+
+
+def await_records(*nodes):
+    for node in nodes:  # the catalog makes its changes in order
+        add_user([node], "last")
+
+
+def test_a_token_inherits_nothing_from_a_user_that_left_the_file_at_a_restart(deploy, tmp_path):
+    access = with_jwt(tmp_path)
+    node = deploy.single(CONFIG | {"access": listing(access, ann="pw")})
+    phone(node, "tablet", "ann").go_offline()
+    node.api.key = ADMIN
+    call(node, "POST", "/import/users", {"users": []})  # follows the record, and stores no user
+    restart(node, access)
+    assert connack(node, "other", user="ann", password=token(seconds=3600)) == 0x88
+    node.await_log("former_user_purged user=ann")
+    assert not phone(node, "tablet", "ann", token(seconds=3600)).connack.session_present
+
+
+@both_clusters
+@pytest.mark.parametrize("other_node", ["never had it", "drops it", "is new"])
+def test_a_user_that_only_one_node_lists_keeps_its_session(deploy, other_node):
+    own, other = deploy(WITHOUT_COMMANDS, start=False)
+    for node in (own, other) if other_node == "drops it" else (own,):
+        node.config["access"] = listing(backend="pw")
+    deploy.start()
+    own.api.key = other.api.key = ADMIN
+    await_records(own, other)
+    restart(other, CONFIG["access"], has_empty_disk=other_node == "is new")
+    await_records(other, own, own)
+    phone(own, "reader", "backend").go_offline()
+
+    restart(own, listing(backend="a new password"))
+    login = {"user": "backend", "password": "a new password"}
+    wait_until(lambda: connack(own, "probe", **login) == 0, what="the new password")
+    assert own.client("reader", 5, **login, **KEPT).connack.session_present
+
+
+@both_clusters
+def test_a_token_does_not_purge_a_user_that_another_node_lists(deploy, tmp_path):
+    access = with_jwt(tmp_path)
+    own, other = nodes = start(deploy, WITHOUT_COMMANDS | {"access": listing(access, ann="pw")})
+    phone(own, "tablet", "ann").go_offline()
+    await_records(*nodes)
+    rewrite(other, access=access)
+    assert reload(other)[0] == 200
+    await_records(other, own, own, other)  # `own` may learn the removal only from its first change
+    assert connack(other, "other", user="ann", password=token(seconds=3600)) == 0
+    assert has_session(own, "tablet")
+
+
+@deployments(POSTGRESQL)
+def test_a_rollout_to_empty_disks_records_a_removal(deploy, tmp_path):
+    access = with_jwt(tmp_path)
+    old, new = nodes = start(deploy, CONFIG | {"access": listing(access, ann="pw")})
+    phone(old, "tablet", "ann").go_offline()
+    await_records(*nodes)
+    restart(new, access, has_empty_disk=True)
+    await_records(old, old, new)
+    login = {"user": "ann", "password": token(seconds=3600)}
+    assert connack(new, "other", **login) == 0 and has_session(new, "tablet")
+
+    old.stop()
+    wait_until(lambda: connack(new, "other", **login) == 0x88, what="the refusal")
+    wait_until(lambda: connack(new, "other", **login) == 0, what="the purge")
+    assert not has_session(new, "tablet")
+
+
+def test_a_repeated_import_spares_the_new_users(deploy):
+    node = deploy.single(CONFIG)
+    node.api.key = ADMIN
+    names = [f"user{n:03}" for n in range(100)]
+
+    def import_users(some, password):
+        body = {"users": [{"name": name, "secret": password} for name in some]}
+        status, text = node.api.call("POST", "/api/v1/import/users", body, timeout=HANG_S)
+        assert status == 200, text
+
+    import_users(names, "pw")
+    phone(node, "first", names[0]).go_offline()
+    for name in names:
+        call(node, "DELETE", f"/users/{name}")
+    with ThreadPoolExecutor() as pool:
+        slow = pool.submit(import_users, names, "new")
+        wait_until(lambda: not has_session(node, "first"), what="the first purge", every=0.001)
+        import_users(names[-1:], "new")
+        phone(node, "tablet", names[-1], "new").go_offline()
+        slow.result()
+    assert has_session(node, "tablet")
