@@ -45,10 +45,11 @@ class router {
   [[gnu::always_inline]] void add(const node_topology& n, mqtt::message_ptr&& msg, uint32_t slot,
                                   bool repeats) {
     const std::string_view topic = msg->topic();
-    auto& items = repeats ? *last_ : batch(n, topic, false);
-    last_topic_ = topic;
-    last_ = &items;
-    auto& item = items.emplace_back();  // clang 14 cannot make it from its parts
+    if (!repeats) {  // a comparison with the newest copy would wait until that has been stored
+      last_ = &batch(n, topic, false);
+      last_topic_ = topic;
+    }
+    auto& item = last_->emplace_back();  // clang 14 cannot make it from its parts
     item.msg = std::move(msg);
     item.slot = slot;
     if (!n.ordered_filters.empty()) [[unlikely]]
