@@ -85,7 +85,15 @@ class disk_store final : public node_store {
   void write(request r, answer done) override {
     const bool is_lazy = r.add.empty() && r.changes.empty() && !r.pages && !done;
     count_.requests.fetch_add(1, std::memory_order_relaxed);
+    const bool has_only_messages =
+        r.changes.empty() && r.steps.empty() && !r.pages && r.sync == sync_need::by_content;
     item i{std::move(r), std::move(done)};
+    if (has_only_messages && i.what.may_wait && !i.what.add.empty() && i.done) {
+      i.arrived = clock::now();
+      i.needs_commit = false;
+    } else if (has_only_messages && is_lazy && !i.what.finished.empty()) {
+      i.needs_commit = false;
+    }
     for (const change& c : i.what.changes) i.change_bytes += c.key.size() + c.value.size();
     kept_bytes::add(i.change_bytes);
     if (is_lazy)
@@ -106,6 +114,14 @@ class disk_store final : public node_store {
     absl::Status damage = {};  // that the reader has found
     // Records are copies, which pile up behind a slow disk. So they count toward the memory limit.
     size_t change_bytes = 0;
+    bool needs_commit = true;        // false: it has only paced messages, or only finished ones
+    clock::time_point arrived = {};  // of paced messages
+  };
+  // The answer to a request that the ledger has taken since the last commit.
+  struct uncommitted {
+    answer done;
+    uint64_t end = 0;  // its messages have lower numbers
+    clock::time_point arrived;
   };
   struct question {
     std::vector<uint64_t> numbers;
@@ -123,6 +139,10 @@ class disk_store final : public node_store {
   void mark_format();
   void unmark_format();
   void free_space();
+  std::chrono::milliseconds batch_interval() const {
+    return std::chrono::milliseconds(storage::batch_interval_ms(limits_));
+  }
+  bool postpone_commit();
   bool commit();
   bool write_batch();
   void refuse(std::vector<item>& items);
@@ -143,6 +163,8 @@ class disk_store final : public node_store {
   uint64_t freed_bytes_ = 0;       // by pages, since the last flush
   clock::time_point flush_at_;
   bool has_repair_note_ = false;  // it stays until the effect of the repair is on the disk
+  std::vector<uncommitted> uncommitted_;
+  clock::time_point postponed_until_;  // at most
   // What is being written. After a fault it is written again before anything else, because it may
   // be on the disk already.
   ledger::batch batch_;
@@ -190,7 +212,10 @@ absl::Status disk_store::open(bool was_repaired) {
   if (auto s = start_ledger(was_repaired || db_.was_repaired()); !s.ok()) return s;
   has_paged_format_ = storage::has_paged_format(data_dir());
   mark_format();
-  after_last_write_ = completion_guard([this] { unmark_format(); });
+  after_last_write_ = completion_guard([this] {
+    if (!uncommitted_.empty()) commit();
+    unmark_format();
+  });
   ledger_->publish(count_);
   look_at_room();
   count_.refuses = !has_room_;
@@ -299,9 +324,11 @@ clock::time_point disk_store::handle(std::vector<item>& items) {
     ledger_->note_time(alive_ms_, broker_ms());
     if (items.empty()) items.emplace_back();
   }
-  if (items.empty() && (ledger_->segments().is_rewriting() || ledger_->has_work()))
+  if (items.empty() &&
+      (!uncommitted_.empty() || ledger_->segments().is_rewriting() || ledger_->has_work()))
     items.emplace_back();
   if (!items.empty()) ledger_->note_arrival(wall_ms_());
+  const bool needs_commit = ledger_->has_work() || std::ranges::any_of(items, &item::needs_commit);
   size_t bytes = 0;
   for (size_t i = 0; i < items.size(); ++i) {
     if (!has_room_ && remove_new(items[i].what) && items[i].done)
@@ -309,8 +336,13 @@ clock::time_point disk_store::handle(std::vector<item>& items) {
     for (const entry& e : items[i].what.add) bytes += e.what.msg->footprint();
     bytes += items[i].change_bytes;
     ledger_->take(std::move(items[i].what));
-    if (items[i].done) waiting_.push_back(std::move(items[i].done));
-    if (i + 1 < items.size() && bytes < batch_bytes_max) continue;
+    if (items[i].done)
+      uncommitted_.push_back({std::move(items[i].done), next_number(), items[i].arrived});
+    if (bytes < batch_bytes_max) {
+      if (i + 1 < items.size()) continue;
+      if (!needs_commit && postpone_commit())
+        return std::min(clock::now() + batch_interval(), postponed_until_);
+    }
     bytes = 0;
     if (commit()) continue;
     items.erase(items.begin(), items.begin() + static_cast<std::ptrdiff_t>(i + 1));
@@ -349,7 +381,23 @@ void disk_store::unmark_format() {
     guard::replace_file(data_dir() + "/format", storage::format_line).IgnoreError();
 }
 
+// Prompt receivers finish all messages before the commit, except the newest. Those would cost a sync
+// in nearly every interval, so they wait for the next one. The earlier requests are answered.
+bool disk_store::postpone_commit() {
+  const clock::time_point now = clock::now();
+  const uint64_t first = ledger_->segments().first_unwritten();
+  const auto open = std::ranges::upper_bound(uncommitted_, first, {}, &uncommitted::end);
+  if (now >= postponed_until_ || open == uncommitted_.begin() || open == uncommitted_.end() ||
+      open->arrived < now - clock::duration(batch_interval()) / 5)
+    return false;
+  ledger_->publish(count_);
+  std::for_each(uncommitted_.begin(), open, [](const uncommitted& u) { u.done(true); });
+  uncommitted_.erase(uncommitted_.begin(), open);
+  return true;
+}
+
 bool disk_store::commit() {
+  for (uncommitted& u : std::exchange(uncommitted_, {})) waiting_.push_back(std::move(u.done));
   const uint64_t paged_bytes = ledger_->pages().bytes();
   last_read_ = {};
   batch_ = ledger_->next();
@@ -357,6 +405,7 @@ bool disk_store::commit() {
   ledger_->publish(count_);
   mark_format();
   if (write_batch()) {
+    postponed_until_ = clock::now() + storage::group_commit<item>::lazy_delay;
     if (std::exchange(has_repair_note_, false) && db_->SyncWAL().ok())
       storage::take_repair_note(path_);
     if (ledger_->pages().is_stalled()) db_.check(db_.error("cannot be read", last_read_));
@@ -388,6 +437,7 @@ bool disk_store::write_batch() {
 }
 
 void disk_store::refuse(std::vector<item>& items) {
+  for (const uncommitted& u : std::exchange(uncommitted_, {})) u.done(false);
   for (item& i : items) {
     count_.refused += i.what.refuse();
     ledger_->take(std::move(i.what));

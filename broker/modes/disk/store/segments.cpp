@@ -86,6 +86,11 @@ uint32_t segments::receivers(uint64_t number) {
   return m ? m->waiting : 0;
 }
 
+uint64_t segments::first_unwritten() const {
+  const auto m = std::ranges::find_if(next_.messages, &message::waiting);
+  return m == next_.messages.end() ? next_number_ : next_.number + m->offset;
+}
+
 bool segments::finish(segment& g, const finished_entry& e) {
   message* m = find(g, e.number);
   if (!m || m->waiting == 0) return false;

@@ -76,6 +76,8 @@ class segments {
 
   // How many wait for the message with this number.
   uint32_t receivers(uint64_t number);
+  // The number of the first message that the next write() would write, or else next_number().
+  uint64_t first_unwritten() const;
   uint64_t take_number() { return next_number_++; }  // for a message that is not in a segment
   uint64_t next_number() const { return next_number_; }
   // Entries: all that came, those that were written, and those that wait.

@@ -290,6 +290,80 @@ bool write_and_wait(node_store& s, request r) {
   return stored.get_future().get();
 }
 
+// The writer gets two paced messages at once, of which the first has finished.
+struct two_paced_messages {
+  two_paced_messages(
+      node_store& s, uint64_t queue, const std::function<void()>& between = [] {}) {
+    std::promise<void> is_held, queued;
+    s.write({}, [&is_held, go = queued.get_future().share()](bool) {
+      is_held.set_value();
+      go.wait();
+    });
+    is_held.get_future().wait();
+    const auto first = mqtt::message::make({.topic = "t", .payload = "first", .qos = 1});
+    s.write({.add = {{queue, {first, {}, 1}}}, .may_wait = true}, [between](bool) { between(); });
+    s.write({.queue = queue, .finished = {{first}}});
+    s.write({.add = {{queue, {newest, {}, 1}}}, .may_wait = true},
+            [answer = answer](bool stored) { answer->set_value(stored); });
+    queued.set_value();
+  }
+  bool is_stored() const { return answer->get_future().get(); }
+
+  mqtt::message_ptr newest = mqtt::message::make({.topic = "t", .payload = "newest", .qos = 1});
+  std::shared_ptr<std::promise<bool>> answer = std::make_shared<std::promise<bool>>();
+};
+
+struct paced_disk : cut_disk {
+  explicit paced_disk(fakes::seeded_random& r) : cut_disk(r, proto::Store::ALWAYS) {
+    how.set_batch_interval_ms(1000);
+  }
+  uint64_t add_session(node_store& s) {
+    const uint64_t queue = s.new_queue();
+    EXPECT_TRUE(
+        write_and_wait(s, {.changes = {put_head(queue, {"c" + std::to_string(queue), ""})}}));
+    return queue;
+  }
+};
+
+TEST(StoreContract, TheNewestPacedMessageMayFinishBeforeItIsWritten) {
+  fakes::seeded_random random;
+  paced_disk d(random);
+  const auto s = d.start();
+  const uint64_t queue = d.add_session(*s);
+  bool was_written = true;
+  // A thread that is held up for a tenth of a second does not postpone the commit.
+  for (int attempt = 0; attempt < 50 && was_written; ++attempt) {
+    const uint64_t before = s->count().written;
+    const auto first_answered = std::make_shared<std::promise<void>>();
+    const two_paced_messages two(*s, queue, [first_answered] { first_answered->set_value(); });
+    first_answered->get_future().wait();
+    s->write({.queue = queue, .finished = {{two.newest}}});
+    ASSERT_TRUE(two.is_stored());
+    was_written = s->count().written > before;
+  }
+  EXPECT_FALSE(was_written);
+}
+
+TEST(StoreContract, APostponedMessageIsAnsweredOnlyWhenItIsOnTheDisk) {
+  enum class end { after_answer, at_once, power_cut_between };
+  for (const end how : {end::after_answer, end::at_once, end::power_cut_between}) {
+    fakes::seeded_random random;
+    paced_disk d(random);
+    auto s = d.start();
+    const uint64_t queue = d.add_session(*s);
+    const two_paced_messages two(*s, queue, [&] {
+      if (how == end::power_cut_between) d.env.cut();
+    });
+    if (how == end::at_once) s.reset();
+    const bool is_stored = two.is_stored();
+    EXPECT_TRUE(is_stored || how == end::power_cut_between);
+    d.env.cut();
+    s.reset();
+    const std::string found = text_of(model_of(*d.start()));
+    EXPECT_TRUE(!is_stored || found.ends_with(" newest")) << found;
+  }
+}
+
 // Two queues get the same messages, and move them into pages at once. False: it was refused.
 bool add_paged(node_store& s, const std::array<uint64_t, 2>& queues, size_t first, size_t count) {
   request r;
