@@ -381,8 +381,8 @@ void disk_store::unmark_format() {
     guard::replace_file(data_dir() + "/format", storage::format_line).IgnoreError();
 }
 
-// Prompt receivers finish all messages before the commit, except the newest. Those would cost a sync
-// in nearly every interval, so they wait for the next one. The earlier requests are answered.
+// Prompt receivers finish all messages before the commit, except the newest. Those would cost a
+// sync in nearly every interval, so they wait for the next one. The earlier requests are answered.
 bool disk_store::postpone_commit() {
   const clock::time_point now = clock::now();
   const uint64_t first = ledger_->segments().first_unwritten();
