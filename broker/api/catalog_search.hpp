@@ -1,5 +1,4 @@
-// Searches the items of one kind in the order of their names. The catalog stores them in groups by
-// hash, each sorted by name, so this merges the groups.
+// Searches the items of one kind in the order of their names.
 #pragma once
 
 #include <string>

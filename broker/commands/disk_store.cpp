@@ -325,8 +325,8 @@ absl::StatusOr<slice> disk_store::read_slice(const slice_query& q) {
        [&](const std::string& key, const std::string& value) {
          const bool wanted =
              q.id.empty() || (key.size() == id_offset + q.id.size() && key.ends_with(q.id));
-         if (Record r; wanted && r.ParseFromString(value))
-           found.records.emplace_back(key, std::move(r));
+         if (wanted && value.find(q.part) != value.npos)
+           if (Record r; r.ParseFromString(value)) found.records.emplace_back(key, std::move(r));
          bytes += std::ssize(value);
          if (++records == records_max || bytes >= slice::bytes_max) found.next = key;
          return found.next.empty();

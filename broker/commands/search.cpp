@@ -49,6 +49,9 @@ void continue_search(service& s, const std::shared_ptr<running_search>& r) {
 void search(service& s, search_query q,
             std::function<void(const absl::StatusOr<search_page>&)> done) {
   if (q.state && !q.range.open.has_value()) q.range.open = *q.state < Record::ACKNOWLEDGED;
+  Record pattern;  // a queued record need not have the field
+  if (q.state && *q.state != Record::QUEUED) pattern.set_state(*q.state);
+  q.range.part = q.user.empty() ? pattern.SerializeAsString() : q.user;
   continue_search(s,
                   std::make_shared<running_search>(running_search{std::move(q), std::move(done)}));
 }

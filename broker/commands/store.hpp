@@ -64,6 +64,7 @@ struct slice_query {
   std::string after = {};         // a position; empty: from the beginning
   std::string id = {};            // empty: any
   std::optional<bool> open = {};  // a hint: the store may omit the other records
+  std::string part = {};          // likewise: only records whose stored bytes contain it
 };
 
 struct slice {

@@ -77,8 +77,14 @@ class topic_index {
 
   template <class F>
   void match(std::string_view topic, F&& f) const {
-    if (auto it = exact_.find(topic); it != exact_.end())
-      for (const auto& s : it->second) f(s);
+    match_filters(topic, [&](const subscribers& all) {
+      for (const auto& s : all) f(s);
+    });
+  }
+  // The same with one call for all subscribers of a filter, which may be none.
+  template <class F>
+  void match_filters(std::string_view topic, F&& f) const {
+    if (auto it = exact_.find(topic); it != exact_.end()) f(it->second);
     if (wildcards_ == 0) return;
     // A filter that begins with a wildcard does not match a topic that begins with '$'
     // [MQTT-4.7.2-1].
@@ -327,8 +333,7 @@ class topic_index {
 
   template <class F>
   void visit(uint32_t n, F& f) const {
-    if (n == none) return;
-    for (const auto& s : nodes_[n].here) f(s);
+    if (n != none) f(nodes_[n].here);
   }
 
   // The recursion is as deep as the topic has levels (limits.topic_levels_max).

@@ -1,5 +1,6 @@
 #include "broker/node/local_shares.hpp"
 
+#include <algorithm>
 #include <map>
 #include <mutex>
 #include <utility>
@@ -43,12 +44,9 @@ class share_listing : public std::enable_shared_from_this<share_listing> {
     uint64_t sent = 0, unsent = 0, queued = 0;
   };
 
-  // Every group is asked, so this copies nothing.
-  bool is_on_page(std::string_view place) {
-    const size_t slash = place.find('/');
-    if (place <= query_.after || (!query_.name.empty() && place.substr(0, slash) != query_.name) ||
-        (!query_.filter.empty() && place.substr(slash + 1) != query_.filter))
-      return false;
+  bool is_on_page(const std::string& place) {
+    if (place <= query_.after || !place.starts_with(start_)) return false;
+    if (!query_.filter.empty() && place != start_) return false;
     if (by_place_.size() < query_.most || place <= by_place_.rbegin()->first) return true;
     has_more_ = true;
     return false;
@@ -73,12 +71,14 @@ class share_listing : public std::enable_shared_from_this<share_listing> {
   void add_groups(size_t index) {
     const auto* s = static_cast<shard*>(caf::actor_cast<caf::abstract_actor*>(node_.shards[index]));
     const std::lock_guard lock(mutex_);
-    for (const auto& [place, g] : s->groups().by_key()) {
-      if (!is_on_page(place)) continue;
-      if (index > 0 && node_topology::in_every_shard(g->filter.view())) continue;
-      if (entry* e = entry_of({g->filter, g->name}))
-        for (const group::member& m : g->of.members())
-          if (m.to) e->members.emplace_back(m.to->who, m.options.qos);
+    const auto& all = s->groups().by_key();
+    for (auto at = all.lower_bound(std::max(start_, query_.after + '\0')); at != all.end(); ++at) {
+      group& g = *at->second;
+      entry* e = entry_of({g.filter, g.name});
+      if (!e) break;
+      if (index > 0 && node_topology::in_every_shard(g.filter.view())) continue;
+      for (const group::member& m : g.of.members())
+        if (m.to) e->members.emplace_back(m.to->who, m.options.qos);
     }
     s->queues().for_each([this](const group_queue& q) {
       const core::amount length = q.length();
@@ -161,6 +161,7 @@ class share_listing : public std::enable_shared_from_this<share_listing> {
 
   node_context& node_;
   const api::share_query query_;
+  const std::string start_ = query_.name.empty() ? "" : query_.name + '/' + query_.filter;
   const api::shares_reply done_;
   std::mutex mutex_;
   std::map<std::string, entry> by_place_;  // as api::share_place()

@@ -81,14 +81,13 @@ void exchange::ask_query(const std::string& method, const std::string& path,
   send({.method = method, .path = path, .query = *api::parse_query(query)}, std::move(then));
 }
 
-void exchange::read_list(catalog_lists::query q, catalog_lists::visitor visit,
-                         std::function<void(size_t)> then) const {
+void exchange::read_list(list_query q, list_visitor visit, std::function<void(size_t)> then) const {
   const auto refused = [self = *this](const api::response& r) { pass_refusal_on(self, r); };
   if (!node->catalog_calls->is_loaded()) return refused(api::catalog_is_loading());
   api::with_catalog(node->catalog_calls, refused,
-                    [lists = node->lists, q = std::move(q), visit = std::move(visit),
-                     then = std::move(then), refused](const catalog::store& items) {
-                      const auto passed = lists->read(items, q, visit);
+                    [q = std::move(q), visit = std::move(visit), then = std::move(then),
+                     refused](const catalog::store& items) {
+                      const auto passed = read_catalog_list(items, q, visit);
                       passed.ok() ? then(*passed) : refused(api::disk_fault(passed.status()));
                     });
 }

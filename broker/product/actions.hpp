@@ -33,7 +33,6 @@ struct node_side {
   std::function<std::string()> new_id;
   bool has_history = false;
   api::catalog_ptr catalog_calls = {};
-  std::shared_ptr<catalog_lists> lists = std::make_shared<catalog_lists>();
 };
 
 // One call on its way. Its signature was right.
@@ -60,9 +59,8 @@ struct exchange {
                  go_on then) const;
   // The same, but a 404 is an answer, too: an empty body.
   void look_for(const std::string& method, const std::string& path, go_on then) const;
-  // As catalog_lists::read(), on a worker. When that fails, it refuses the call.
-  void read_list(catalog_lists::query q, catalog_lists::visitor visit,
-                 std::function<void(size_t passed)> then) const;
+  // As read_catalog_list(), on a worker. When that fails, it refuses the call.
+  void read_list(list_query q, list_visitor visit, std::function<void(size_t passed)> then) const;
 
  private:
   void send(api::request r, go_on then) const;

@@ -18,6 +18,7 @@
 namespace dunlin::product {
 namespace {
 
+using catalog::is_operators;
 using catalog::User;
 
 constexpr std::pair<const char*, const char*> acts[] = {

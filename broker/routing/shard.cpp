@@ -416,14 +416,28 @@ void shard::confirm(const subscribe_to& s) {
   next_page_.ask();
 }
 
-void shard::for_each_subscriber(std::string_view topic,
-                                const std::function<void(const receiver_status&)>& f) const {
-  index_.match(topic, [&](const entry& e) {
-    if (e.to->what == destination::kind::session) f(*static_cast<session_target*>(e.to)->status);
-    if (e.to->what != destination::kind::shared_group) return;
-    for (const group::member& m : static_cast<group*>(e.to)->of.members())
-      if (m.to) f(*m.to->status);
+std::optional<std::vector<std::string>> shard::subscribers_of(std::string_view topic,
+                                                              size_t most) const {
+  std::vector<std::string> ids;
+  size_t count = 0;
+  const auto add = [&](const destination* to) {
+    if (to && to->what == destination::kind::session)
+      ids.emplace_back(static_cast<const session_target*>(to)->status->client_id.view());
+  };
+  index_.match_filters(topic, [&](const auto& entries) {
+    count += entries.size();
+    if (count > most) return;
+    for (const entry& e : entries) {
+      add(e.to);
+      if (e.to->what != destination::kind::shared_group) continue;
+      const auto& members = static_cast<group*>(e.to)->of.members();
+      count += members.size();
+      if (count > most) return;
+      for (const group::member& m : members) add(m.to);
+    }
   });
+  if (count > most) return std::nullopt;
+  return ids;
 }
 
 void shard::look_at_busy_members() {

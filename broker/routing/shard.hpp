@@ -13,6 +13,7 @@
 #include <deque>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -47,9 +48,9 @@ class shard : public pinned<shard_actor::base> {
   core::retained::progress collect_retained(std::string_view filter, std::string_view from,
                                             core::retained::budget& b,
                                             const std::function<void(const mqtt::message&)>& f);
-  // Likewise: the sessions of this node with a matching subscription; some may come twice.
-  void for_each_subscriber(std::string_view topic,
-                           const std::function<void(const receiver_status&)>& f) const;
+  // Likewise: the clients of this node with a matching subscription; some may come twice.
+  // None: there are more than `most` such subscriptions.
+  std::optional<std::vector<std::string>> subscribers_of(std::string_view topic, size_t most) const;
   const shared_groups& groups() const { return groups_; }  // likewise
   const group_queues& queues() const { return queues_; }
   // What the disk had of this shard when the node started; on its thread.

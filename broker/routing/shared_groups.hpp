@@ -6,7 +6,7 @@
 //   group::member* m = groups.pick(g, topic, from, settings, nullptr);
 #pragma once
 
-#include <absl/container/flat_hash_map.h>
+#include <absl/container/btree_map.h>
 
 #include <memory>
 #include <optional>
@@ -100,8 +100,8 @@ class shared_groups {
  private:
   bool has_inbox(const group& g, const inbox_gate* inboxes);
 
-  absl::flat_hash_map<std::string, std::unique_ptr<group>> by_key_;  // "group/filter"
-  operate::share_drops* drops_;                                      // null: they are not counted
+  absl::btree_map<std::string, std::unique_ptr<group>> by_key_;  // "group/filter"
+  operate::share_drops* drops_;                                  // null: they are not counted
   uint64_t random_;
   std::shared_ptr<const core::route_table> routes_;  // a copy of inbox_gate::routes
 };

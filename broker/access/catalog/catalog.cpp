@@ -13,6 +13,7 @@
 #include "base/log.hpp"
 #include "base/stable_hash.hpp"
 #include "base/wall_clock.hpp"
+#include "broker/access/catalog/item_index.hpp"
 #include "broker/access/catalog/item_stamps.hpp"
 #include "storage/database.hpp"
 #include "storage/group_commit.hpp"
@@ -33,12 +34,13 @@ namespace {
 constexpr std::chrono::milliseconds retry_interval{500};
 constexpr const char* stamp_key = "stamp";
 constexpr std::string_view sum_prefix = "sum/";
+// The checksum of the items that the index describes. Release 0.8 changes items without the index.
+constexpr const char* indexed_key = "summary";
 
 enum family : size_t { numbers, items, removals };
 
 std::string_view group_of(std::string_view place) {
-  constexpr size_t digits = 4;  // with the slash behind them
-  return place.substr(0, place.find('/') + digits);
+  return place.substr(0, place.find('/') + 1 + group_digits);
 }
 
 std::string_view view(const rocksdb::Slice& s) { return {s.data(), s.size()}; }
@@ -49,7 +51,7 @@ class disk_catalog final : public store {
       : now_ms_(o.now_ms ? std::move(o.now_ms) : wall_clock_ms),
         db_({.path = std::move(o.path),
              .name = "catalog",
-             .families = {{"default", 1 << 20},
+             .families = {{"default", 4 << 20},
                           {.name = "items", .write_buffer_bytes = 16 << 20, .read_by_key = true},
                           {"removals", 1 << 20}},
              .sync = std::move(o.sync),
@@ -61,6 +63,14 @@ class disk_catalog final : public store {
   absl::StatusOr<std::optional<Item>> find_with_removed(std::string_view key) const override;
   absl::StatusOr<Page> read(std::string_view within, std::string_view from, size_t bytes_max,
                             bool removed) const override;
+  absl::StatusOr<std::vector<std::string>> keys(std::string_view within, std::string_view from,
+                                                size_t most) const override {
+    return index_.keys(within, from, most);
+  }
+  absl::StatusOr<group_counts> counts(std::string_view list, std::string_view from,
+                                      size_t most) const override {
+    return index_.counts(list, from, most);
+  }
   void put(std::vector<Item> changed, done stored) override {
     writer_->push({std::move(changed), {}, std::move(stored)});
   }
@@ -86,6 +96,8 @@ class disk_catalog final : public store {
     std::map<std::string, std::string> items = {};  // by their places
     std::map<std::string, uint64_t> sums = {};
     std::vector<changed> told = {};
+    item_index::changes index = {};
+    uint64_t sum_change = 0;
   };
 
   clock::time_point handle(std::vector<change>& changes);
@@ -96,11 +108,14 @@ class disk_catalog final : public store {
   absl::Status commit(group& g);
   void forget_old_removals(const group& g, rocksdb::WriteBatch& b);
   absl::Status load_numbers();
-  absl::Status sum_again();
+  uint64_t sum_of_all() const;
+  absl::Status summarize_again();
 
   const std::function<int64_t()> now_ms_;
   storage::database db_;
-  stamps stamps_;  // of the writer's thread
+  const item_index index_{db_};
+  stamps stamps_;             // of the writer's thread
+  uint64_t indexed_sum_ = 0;  // likewise
   std::atomic<uint64_t> version_{0};
   mutable std::mutex mutex_;              // of sums_
   std::map<std::string, uint64_t> sums_;  // by group, where there are items
@@ -125,8 +140,8 @@ uint64_t sum_of(const Item& item, std::string_view bytes) {
 absl::Status disk_catalog::open() {
   if (auto s = db_.open(); !s.ok()) return s;
   if (auto s = load_numbers(); !s.ok()) return s;
-  if (db_.was_repaired())
-    if (auto s = sum_again(); !s.ok()) return s;
+  if (db_.was_repaired() || indexed_sum_ != sum_of_all())
+    if (auto s = summarize_again(); !s.ok()) return s;
   version_ = stamps_.last();
   writer_ = std::make_unique<storage::group_commit<change>>(
       "catalog", [this](std::vector<change>& changes) { return handle(changes); });
@@ -147,29 +162,49 @@ void disk_catalog::learn(const Page& from, done stored) {
 absl::Status disk_catalog::load_numbers() {
   const std::lock_guard lock(mutex_);
   const std::unique_ptr<rocksdb::Iterator> at(db_->NewIterator({}, db_.family(numbers)));
-  for (at->SeekToFirst(); at->Valid(); at->Next()) {
+  for (at->Seek(stamp_key); at->Valid(); at->Next()) {  // the index comes before it
     const std::string_view name = view(at->key());
     const uint64_t value = std::strtoull(at->value().ToString().c_str(), nullptr, 10);
     if (name == stamp_key) stamps_.saw(value);
+    if (name == indexed_key) indexed_sum_ = value;
     if (name.starts_with(sum_prefix)) sums_[std::string(name.substr(sum_prefix.size()))] = value;
   }
   return at->status().ok() ? absl::OkStatus() : db_.error("cannot be read", at->status());
 }
 
-// The stored sums still count the items that a repair has lost, so no other node would send them.
-absl::Status disk_catalog::sum_again() {
+uint64_t disk_catalog::sum_of_all() const {
+  uint64_t all = 0;
+  for (const auto& [name, sum] : sums_) all ^= sum;
+  return all;
+}
+
+// Builds the index, and the sums: the stored ones still count the items that a repair has lost, so
+// no other node would send them. If it is interrupted, the next start begins again.
+absl::Status disk_catalog::summarize_again() {
+  constexpr size_t items_per_write = 10'000;
   for (auto& [name, sum] : sums_) sum = 0;
+  rocksdb::WriteBatch b;
+  b.Delete(db_.family(numbers), indexed_key);
+  item_index::clear(b);
   const std::unique_ptr<rocksdb::Iterator> at(db_->NewIterator({}, db_.family(items)));
   Item item;
-  for (at->SeekToFirst(); at->Valid(); at->Next()) {
-    if (!item.ParseFromArray(at->value().data(), static_cast<int>(at->value().size()))) continue;
-    stamps_.saw(item.stamp());
-    sums_[std::string(group_of(view(at->key())))] ^= sum_of(item, view(at->value()));
+  for (at->SeekToFirst(); at->Valid();) {
+    if (auto s = db_.write(b, false); !s.ok()) return s;
+    b.Clear();
+    item_index::changes found;
+    for (size_t n = 0; n < items_per_write && at->Valid(); ++n, at->Next()) {
+      if (!item.ParseFromArray(at->value().data(), static_cast<int>(at->value().size()))) continue;
+      stamps_.saw(item.stamp());
+      sums_[std::string(group_of(view(at->key())))] ^= sum_of(item, view(at->value()));
+      found.replace(Item::default_instance(), item);
+    }
+    if (auto s = index_.apply(found, b); !s.ok()) return s;
   }
   if (!at->status().ok()) return db_.error("cannot be read", at->status());
-  rocksdb::WriteBatch b;
   for (const auto& [name, sum] : sums_)
     b.Put(db_.family(numbers), std::string(sum_prefix) + name, std::to_string(sum));
+  indexed_sum_ = sum_of_all();
+  b.Put(db_.family(numbers), indexed_key, std::to_string(indexed_sum_));
   return db_.write(b, true);
 }
 
@@ -277,7 +312,10 @@ absl::Status disk_catalog::take(const Item& item, std::string bytes, bool from_h
     const auto known = sums_.find(name);
     sum = g.sums.emplace(name, known == sums_.end() ? 0 : known->second).first;
   }
-  sum->second ^= sum_of(old, *before) ^ sum_of(item, bytes);
+  const uint64_t sum_change = sum_of(old, *before) ^ sum_of(item, bytes);
+  sum->second ^= sum_change;
+  g.sum_change ^= sum_change;
+  g.index.replace(old, item);
   g.told.push_back({item.key(), bytes, from_here, old.what_case() != Item::WHAT_NOT_SET});
   g.items[place] = std::move(bytes);
   return absl::OkStatus();
@@ -305,10 +343,13 @@ absl::Status disk_catalog::commit(group& g) {
   for (const auto& [name, sum] : g.sums)
     b.Put(db_.family(numbers), std::string(sum_prefix) + name, std::to_string(sum));
   b.Put(db_.family(numbers), stamp_key, std::to_string(stamps_.last()));
+  b.Put(db_.family(numbers), indexed_key, std::to_string(indexed_sum_ ^ g.sum_change));
+  if (auto s = index_.apply(g.index, b); !s.ok()) return s;
   if (auto s = db_.write(b, true); !s.ok()) {
     log::error("catalog_not_stored", {{"error", std::string(s.message())}});
     return s;
   }
+  indexed_sum_ ^= g.sum_change;
   {
     const std::lock_guard lock(mutex_);
     for (const auto& [name, sum] : g.sums) sums_[name] = sum;

@@ -18,6 +18,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "proto/catalog.pb.h"
@@ -30,6 +31,7 @@ class Env;
 namespace dunlin::catalog {
 
 inline constexpr int64_t removed_kept_ms = 30LL * 24 * 3600 * 1000;
+inline constexpr size_t group_digits = 3;
 
 struct options {
   std::string path;
@@ -43,6 +45,8 @@ struct changed {
   bool from_here = false;  // put(), not learn()
   bool replaces = false;   // there was one, which is removed or another one now
 };
+
+using group_counts = std::vector<std::pair<std::string, size_t>>;  // {"3a7", 12}, in order
 
 // All functions may be called from any thread.
 class store {
@@ -63,6 +67,13 @@ class store {
   // `removed`, also what was removed.
   virtual absl::StatusOr<Page> read(std::string_view within, std::string_view from,
                                     size_t bytes_max, bool removed) const = 0;
+  // In their order, the first `most` keys that begin with `within`, from the key `from` on.
+  virtual absl::StatusOr<std::vector<std::string>> keys(std::string_view within,
+                                                        std::string_view from,
+                                                        size_t most) const = 0;
+  // The first `most` groups that have items of a list_of(), from the group `from` on.
+  virtual absl::StatusOr<group_counts> counts(std::string_view list, std::string_view from,
+                                              size_t most) const = 0;
 
   // Changes of this node. They get their stamps here; an item without content removes the one that
   // there is. `stored` runs on another thread when they are on the disk.
@@ -91,5 +102,11 @@ absl::Status for_each(const store& items, std::string_view kind,
 
 // Where an item stands among the others: "user/3a7/ann". The middle is its group.
 std::string place_of(std::string_view key);
+
+// The list of Alibaba Cloud's OpenAPI that has the item: "user/", "client/" or "device/GID_a@@@".
+// Empty: none.
+std::string_view list_of(std::string_view key);
+// An administrator has made this user, so it is in no such list.
+inline bool is_operators(const User& u) { return !u.name().empty() && u.sign_mode().empty(); }
 
 }  // namespace dunlin::catalog

@@ -80,17 +80,13 @@ class search : public std::enable_shared_from_this<search> {
   net::reactor& reactor() const { return *node_.reactors[registry_]; }
 
   void find_subscribers(const shard& s) {
+    const std::string_view to = node_context::p2p_target(what_.topic);
+    const std::optional<std::vector<std::string>> ids =
+        to.empty() ? s.subscribers_of(what_.topic, indexed_sessions_max)
+                   : std::vector{std::string(to)};
+    if (!ids) return;
     subscribers_.emplace();
-    const auto add_client = [this](std::string_view id) {
-      if (!subscribers_) return;
-      subscribers_->insert(operate::client_place::of(std::string(id)));
-      if (subscribers_->size() > indexed_sessions_max) subscribers_.reset();
-    };
-    if (const std::string_view to = node_context::p2p_target(what_.topic); !to.empty())
-      add_client(to);
-    else
-      s.for_each_subscriber(what_.topic,
-                            [&](const receiver_status& r) { add_client(r.client_id.view()); });
+    for (const std::string& id : *ids) subscribers_->insert(operate::client_place::of(id));
   }
 
   // The first slot from this one on that can have a match.

@@ -1,7 +1,9 @@
 """Requests that must neither poll nor read everything, and their results."""
 
+import itertools
 import os
 import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -10,6 +12,7 @@ from kit.node import wait_until
 from kit.operator import Traffic, dunlin
 from kit.permissions import call
 from kit.postgresql import TEST_SETTINGS
+from kit.wire import subscribe
 
 pytestmark = pytest.mark.dunlin
 
@@ -62,6 +65,18 @@ def test_the_subscribers_of_a_topic_come_in_pages(deploy):
     assert listed("topic=$other/b/c") == []
 
 
+def test_a_topic_with_more_subscribers_than_its_shard_names_has_the_same_pages(deploy):
+    node = deploy.single()
+    names = [f"c{n}" for n in range(12)]
+    for name in names:  # 1,200 matching subscriptions
+        client = node.client(name)
+        client.send(subscribe(1, [(f"$share/{name}-{n}/a/b", 0) for n in range(100)]))
+        client.expect("suback")
+    node.client("other").subscribe("a/c")
+    listed = all_pages(node, "/clients?topic=a/b&max=5", "clients", "clientId")
+    assert sorted(listed) == sorted(names)
+
+
 def test_a_new_ban_is_appended_and_a_lifted_one_leaves_the_file(make_node):
     node = make_node()
     file = node.data_dir / "bans"
@@ -83,17 +98,51 @@ def test_a_new_ban_is_appended_and_a_lifted_one_leaves_the_file(make_node):
     assert "error bans_" not in node.log()
 
 
-def test_waiting_requests_do_not_poll_the_database(make_postgresql, make_cluster):
+@pytest.fixture
+def counted(make_postgresql, make_cluster):
+    """Two nodes, their database, and a function that counts their statements with a text."""
     settings = f"{TEST_SETTINGS}\nshared_preload_libraries = pg_stat_statements"
     server = make_postgresql(settings=settings)
     server.sql("CREATE EXTENSION pg_stat_statements")
     database = server.database()
     near, far = make_cluster(2, database.config() | {"commands": {"enabled": True}}).nodes
 
-    def calls(function):
-        statements = f"pg_stat_statements WHERE query LIKE '%{function}%'"
+    def calls(text):
+        statements = f"pg_stat_statements WHERE query LIKE '%{text}%'"
         return int(server.sql(f"SELECT coalesce(sum(calls), 0) FROM {statements} AND userid <> 10"))
 
+    return near, far, database, calls
+
+
+def test_a_node_reports_a_finished_command_to_a_request_that_waits_elsewhere(counted):
+    """The report names only the client, so it also makes a request for another command read.
+    That read is confirmed by a standby, unlike those of the timer."""
+    near, far, _, calls = counted
+    far.client("lamp", clean=False).go_offline()
+    here, there, names = Commands(near.api, "lamp"), Commands(far.api, "lamp"), itertools.count()
+    there.put("open")
+
+    def confirmed_reads_after_another_command():
+        name = str(next(names))
+        there.put(name)
+        there.cancel(name)
+        return calls("load_commands%confirm()")
+
+    assert confirmed_reads_after_another_command() == 0
+    with ThreadPoolExecutor() as pool:
+        waiting = pool.submit(here.outcome, "open")
+        try:
+            wait_until(
+                lambda: confirmed_reads_after_another_command() > 1 and not waiting.done(),
+                what="reads that follow the reports",
+            )
+        finally:
+            there.cancel("open")
+        assert waiting.result()[0] == "cancelled"
+
+
+def test_waiting_requests_do_not_poll_the_database(counted):
+    near, far, database, calls = counted
     device, lamp = far.client("lamp", clean=False), Commands(near.api, "lamp")
     lamp.put("1")
     sent = device.expect("publish")

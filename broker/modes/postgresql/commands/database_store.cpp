@@ -223,9 +223,10 @@ absl::StatusOr<slice> database_store::read_slice(const slice_query& q) {
     std::memcpy(client.data(), q.after.data(), client.size());
     std::memcpy(&number, q.after.data() + client.size(), sizeof number);
   }
-  const auto rows = call(&pg::lane::read, "command_slice",
-                         pg::parameters(client, static_cast<int64_t>(__builtin_bswap64(number)),
-                                        pg::bytea{q.id}, open_values(q.open), slice::bytes_max));
+  const auto rows =
+      call(&pg::lane::read, "command_slice",
+           pg::parameters(client, static_cast<int64_t>(__builtin_bswap64(number)), pg::bytea{q.id},
+                          open_values(q.open), pg::bytea{q.part}, slice::bytes_max));
   if (!rows.ok()) return rows.status();
   slice found;
   for (const pg::row r : *rows) {

@@ -255,11 +255,17 @@ LANGUAGE plpgsql STABLE SET enable_seqscan = off SET enable_bitmapscan = off SET
 SET enable_mergejoin = off AS $$
 DECLARE ids uuid[]; filters bytea[]; counts jsonb;
 BEGIN
-  SELECT array_agg(b.session), array_agg(b.filter) INTO ids, filters
-    FROM (SELECT x.session, x.filter FROM subscription x
-          WHERE x.options & option_group() <> 0 AND x.filter > after
-            AND CASE WHEN is_whole THEN x.filter ELSE substr(x.filter, 1, length(start)) END = start
-          ORDER BY x.filter LIMIT most) b;
+  IF is_whole THEN  -- the id is that of group_key() in ../inbox/store.hpp
+    SELECT array_agg(s.id), array_agg(start) INTO ids, filters FROM session s
+      WHERE s.id = encode(substr(sha256(decode('00', 'hex') || start), 1, 16), 'hex')::uuid AND start > after
+        AND (SELECT true FROM subscription x WHERE x.queue = s.queue LIMIT 1);
+  ELSE
+    SELECT array_agg(b.session), array_agg(b.filter) INTO ids, filters
+      FROM (SELECT x.session, x.filter FROM subscription x
+            WHERE x.options & option_group() <> 0 AND x.filter > after
+              AND substr(x.filter, 1, length(start)) = start
+            ORDER BY x.filter LIMIT most) b;
+  END IF;
   -- By member and group. A member of many groups is read once.
   SELECT jsonb_object_agg(s.id::text || h.of_group, h.held) INTO counts
     FROM session s, count_held(s) h

@@ -2,9 +2,10 @@
 
 -- The records after a position, by client and number. `command_id` is empty for all IDs. A search
 -- by ID or for open commands costs one index lookup per client, whatever else the client has.
+-- It returns only records that contain `part`.
 -- Deliveries wait behind this call, so it ends early; its last row then has only a position.
 CREATE FUNCTION command_slice(after_client uuid, after_number bigint, command_id bytea, opens bool[],
-                              bytes_max bigint)
+                              part bytea, bytes_max bigint)
 RETURNS TABLE(place bytea, record bytea)
 LANGUAGE plpgsql STABLE SET enable_seqscan = off SET enable_bitmapscan = off
 SET plan_cache_mode = force_generic_plan AS $$
@@ -42,7 +43,7 @@ BEGIN
     END IF;
     CONTINUE WHEN record IS NULL;
     place := uuid_send(owner) || int8send(at_number);
-    RETURN NEXT;
+    IF position(part IN record) > 0 THEN RETURN NEXT; END IF;
     taken := taken + 1;
     bytes := bytes + length(record);
     IF taken = client_rows_max OR bytes >= bytes_max THEN

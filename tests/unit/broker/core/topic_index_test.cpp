@@ -97,6 +97,14 @@ TEST(TopicIndex, MatchesTheSameWithAllFiltersInOneIndex) {
   }
 }
 
+TEST(TopicIndex, CountsTheSubscribersOfAFilterWithoutVisitingThem) {
+  index i;
+  for (int n = 0; n < 1000; ++n) add(i, n < 100 ? "a/b" : "a/+", n);
+  std::vector<size_t> sizes;
+  i.match_filters("a/b", [&](const auto& all) { sizes.push_back(all.size()); });
+  EXPECT_EQ(sizes, (std::vector<size_t>{100, 900}));
+}
+
 TEST(TopicIndex, FindsNothingAtALevelWhereNoFilterEnds) {
   index i;
   add(i, "a/+/c", 1);

@@ -7,6 +7,7 @@ dunlin_test(
     deps = [
         "//broker/access",
         "//broker/access/catalog",
+        "//broker/api",
         "//broker/product",
         "//proto:config",
     ],

@@ -7,6 +7,8 @@
 #include <filesystem>
 #include <future>
 
+#include "broker/api/catalog_search.hpp"
+
 namespace dunlin::product {
 namespace {
 
@@ -23,6 +25,16 @@ class counting_catalog final : public catalog::store {
     auto page = real_->read(within, from, bytes_max, removed);
     items_read += page->items_size();
     return page;
+  }
+  absl::StatusOr<key_list> keys(std::string_view within, std::string_view from,
+                                size_t most) const override {
+    auto found = real_->keys(within, from, most);
+    items_read += static_cast<int>(found->size());
+    return found;
+  }
+  absl::StatusOr<catalog::group_counts> counts(std::string_view list, std::string_view from,
+                                               size_t most) const override {
+    return real_->counts(list, from, most);
   }
   absl::StatusOr<std::optional<Item>> find_with_removed(std::string_view key) const override {
     return real_->find_with_removed(key);
@@ -70,21 +82,17 @@ class CatalogLists : public ::testing::Test {
     std::ranges::sort(keys, {}, [](const std::string& key) { return catalog::place_of(key); });
     return keys;
   }
-  key_list page(const catalog_lists::query& q, size_t most = 10) {
+  key_list page(const list_query& q, size_t most = 10) {
     key_list keys;
     items_.items_read = 0;
-    passed_ = lists_
-                  .read(items_, q,
-                        [&](const Item& item) {
-                          keys.push_back(item.key());
-                          return keys.size() < most;
-                        })
-                  .value();
+    passed_ = read_catalog_list(items_, q, [&](const Item& item) {
+                keys.push_back(item.key());
+                return keys.size() < most;
+              }).value();
     return keys;
   }
 
   counting_catalog items_{open_empty()};
-  catalog_lists lists_;
   size_t passed_ = 0;
 };
 
@@ -97,6 +105,8 @@ TEST_F(CatalogLists, APrefixReadsNoOtherItems) {
 
 TEST_F(CatalogLists, APageBeginsAtAPlaceOrAtANumber) {
   const key_list all = add("device/a@@@", 3000);
+  EXPECT_EQ(page({.kind = "device/", .prefix = "a@@@", .skip = 2999}), key_list{all.back()});
+  EXPECT_LT(items_.items_read, 20);
   for (size_t at = 0; at < all.size(); at += 250) {
     const key_list expected(all.begin() + static_cast<int>(at),
                             all.begin() + static_cast<int>(at) + 250);
@@ -112,12 +122,28 @@ TEST_F(CatalogLists, APageBeginsAtAPlaceOrAtANumber) {
   EXPECT_EQ(passed_, 2999u);
 }
 
-TEST_F(CatalogLists, TheUsersOfOperatorsAreReadOnce) {
+TEST_F(CatalogLists, OnlyGroupsWithCustomIdentitiesAreRead) {
   add("user/operators", 3000);
   EXPECT_EQ(page({.kind = "user/"}), key_list{});
+  EXPECT_EQ(items_.items_read, 0);
   const key_list custom = add("user/custom", 3, "origin");
   EXPECT_EQ(page({.kind = "user/"}), custom);
   EXPECT_LT(items_.items_read, 40);
+}
+
+TEST_F(CatalogLists, AGroupIdMayContainTheSeparator) {
+  add("device/a@@@", 300);
+  const key_list inner = add("device/a@@@b@@@", 30);
+  EXPECT_EQ(page({.kind = "device/", .prefix = "a@@@b@@@", .skip = 29}), key_list{inner.back()});
+  EXPECT_EQ(page({.kind = "device/", .prefix = "a@@@", .skip = 329}).size(), 1u);
+}
+
+TEST_F(CatalogLists, APageByNameReadsOnlyItself) {
+  add("user/u", 3000);
+  const auto found = api::search_catalog(items_, {.kind = "user/", .from = "u2", .most = 3});
+  EXPECT_EQ(found->items_size(), 3);  // u2, u20, u200
+  EXPECT_EQ(found->next(), "u2000");
+  EXPECT_EQ(items_.items_read, 4);
 }
 
 }  // namespace

@@ -6,6 +6,7 @@ dunlin_test(
     srcs = glob(["*_test.cpp"]),
     deps = [
         "//broker/access/catalog",
+        "//storage",
         "//tests/fakes:random",
         "//tests/unit/rules:faulty_env",
         "//tests/unit/rules:temp_dir",

@@ -30,6 +30,13 @@ struct fake_store : store {
   uint64_t version() const override { return 0; }
   void put_if_unchanged(std::vector<Item>, uint64_t, done) override {}
   void learn(const Page&, done) override {}
+  absl::StatusOr<std::vector<std::string>> keys(std::string_view, std::string_view,
+                                                size_t) const override {
+    return absl::UnimplementedError("the fake has no index");
+  }
+  absl::StatusOr<group_counts> counts(std::string_view, std::string_view, size_t) const override {
+    return absl::UnimplementedError("the fake has no index");
+  }
   Sums sums() const override { return {}; }
   void on_change(listener) override {}
 

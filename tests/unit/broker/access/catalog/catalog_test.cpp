@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "broker/access/catalog/item_stamps.hpp"
+#include "storage/database.hpp"
 #include "tests/unit/rules/faulty_env.hpp"
 #include "tests/unit/rules/temp_dir.hpp"
 
@@ -137,6 +138,39 @@ TEST_F(Catalog, PagesHaveEachItemOnce) {
     next = page->next();
   } while (!next.empty());
   EXPECT_EQ(seen.size(), 500u);
+}
+
+TEST_F(Catalog, TheIndexFollowsTheItemsAndIsRebuiltIfItHasNot) {
+  const auto custom = [](const std::string& name) {
+    Item i = user(name, "x");
+    i.mutable_user()->set_sign_mode("origin");
+    return i;
+  };
+  auto s = start();
+  const auto expect_index = [&] {
+    EXPECT_EQ(*s->keys("user/", "", 10), (std::vector<std::string>{"user/ann", "user/bob"}));
+    EXPECT_EQ(*s->keys("user/", "user/b", 10), std::vector<std::string>{"user/bob"});
+    EXPECT_EQ(*s->counts("user/", "", 10), (group_counts{{place_of("user/ann").substr(5, 3), 1}}));
+  };
+  EXPECT_TRUE(put(*s, {custom("ann"), custom("bob"), custom("cid"), custom("dan")}).ok());
+  EXPECT_TRUE(put(*s, {custom("ann"), user("bob", "x"), removed("cid"), removed("dan")}).ok());
+  EXPECT_TRUE(put(*s, {custom("dan"), removed("dan"), removed("eve")}).ok());
+  expect_index();
+  s.reset();
+  {  // as an older release leaves it
+    storage::database db({.path = dir / "catalog",
+                          .name = "catalog",
+                          .families = storage::families_in(dir / "catalog")});
+    ASSERT_TRUE(db.open().ok());
+    rocksdb::WriteBatch b;
+    b.Delete("name/user/bob");
+    b.Put("name/user/cid", "");
+    b.Put("count/user/fff", "7");
+    b.Put("summary", "1");
+    ASSERT_TRUE(db.write(b, true).ok());
+  }
+  s = start();
+  expect_index();
 }
 
 TEST_F(Catalog, DamagedItemsAreRefused) {
