@@ -4,8 +4,8 @@
     tests/bench/interfaces.py PROGRAM [--size N] [--seed N] [--stores ...] [--only TEXT]
 
 The steps are in interfaces.txt. A time is the median of the repeats. The pause is the longest
-PINGREQ of an unrelated client during a step. The exit code is 1 if a step fails; a missed goal is
-only marked, and what has no step is only named.
+PINGREQ of an unrelated client during a step. A failed step ends its script, and makes the exit
+code 1. A missed goal is only marked, and what has no step is only named.
 """
 
 import argparse
@@ -28,6 +28,7 @@ from pathlib import Path
 from string import Template
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "e2e"))
+from interfaces_servers import SERVERS
 from interfaces_site import LOGINS, Site, running_site
 from kit.wire import Wire
 
@@ -48,6 +49,12 @@ class Step:
 
 
 @dataclass
+class Script:
+    steps: list[Step]
+    needs: list[str]  # the words after "with"
+
+
+@dataclass
 class Row:
     store: str
     text: str
@@ -59,17 +66,32 @@ class Row:
         return self.times_ms[-1] / self.times_ms[0]
 
 
-def read_scripts(store: str, only: str) -> Iterator[list[Step]]:
+def read_scripts(store: str, options: argparse.Namespace) -> Iterator[Script]:
     form = re.compile(r"(?:(disk|postgresql): )?(~ )?(.*?)(?: => (\S+))?")
     for block in (HERE / "interfaces.txt").read_text().split("\n\n"):
-        lines = [form.fullmatch(line) for line in block.splitlines() if line[0] != "#"]
-        if only in block:
-            yield [Step(m[3], not m[2], m[4] or "") for m in lines if m and m[1] in (None, store)]
+        texts = [line for line in block.splitlines() if line[0] != "#"]
+        needs = texts.pop(0).split()[1:] if texts and texts[0].startswith("with ") else []
+        lines = map(form.fullmatch, texts)
+        steps = [Step(m[3], not m[2], m[4] or "") for m in lines if m and m[1] in (None, store)]
+        if steps and options.only in block and set(needs) <= {*options.servers, "restarts"}:
+            yield Script(steps, needs)
 
 
-def run_script(site: Site, script: list[Step]) -> None:
+def repeat_script(site: Site, script: Script, repeats: int) -> None:
+    try:
+        with contextlib.ExitStack() as servers:
+            for name in SERVERS.keys() & script.needs:
+                servers.enter_context(SERVERS[name](site))
+            for _ in range(repeats):
+                run_steps(site, script.steps)
+    except (AssertionError, OSError, subprocess.SubprocessError) as e:
+        site.failures.append(f"{site.store}, {site.size:,} users: {e}")
+        print(site.failures[-1], file=sys.stderr)
+
+
+def run_steps(site: Site, steps: list[Step]) -> None:
     variables = site.new_variables()
-    for step in script:
+    for step in steps:
         began = time.monotonic()
         try:
             response = site.run(Template(step.text).substitute(variables))
@@ -129,13 +151,15 @@ def measure(site: Site, options: argparse.Namespace) -> list[Row]:
     for size in options.sizes:
         print(f"{site.store}: filling to {size:,} users and sessions", file=sys.stderr)
         site.grow(size)
-        scripts = list(read_scripts(site.store, options.only))
+        print(f"{site.store}: measuring", file=sys.stderr)
+        scripts = list(read_scripts(site.store, options))
         with bystander(site) as pings:
-            for script in scripts:
-                for _ in range(options.repeats):
-                    run_script(site, script)
+            for script in (s for s in scripts if "restarts" not in s.needs):
+                repeat_script(site, script, options.repeats)
+        for script in (s for s in scripts if "restarts" in s.needs):
+            repeat_script(site, script, 1)
         spans = defaultdict(list)
-        for step in (step for script in scripts for step in script if step.is_timed):
+        for step in (s for script in scripts for s in script.steps if s.is_timed and s.spans):
             spans[step.text] += step.spans
         for text, some in spans.items():
             row = rows.setdefault(text, Row(site.store, text))
@@ -197,6 +221,7 @@ def main() -> int:
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--repeats", type=int, default=9)
     parser.add_argument("--stores", nargs="+", choices=STORES, default=STORES)
+    parser.add_argument("--servers", nargs="*", choices=SERVERS, default=list(SERVERS))
     parser.add_argument("--only", default="", help="only the scripts that contain this text")
     parser.add_argument("--smoke", action="store_true", help="each step once, on a disk node")
     options = parser.parse_args()
@@ -204,21 +229,24 @@ def main() -> int:
         parser.error("--size must be at least 100, so that the small state fills each page")
     options.sizes = [options.size, 100 * options.size]
     if options.smoke:
-        options.sizes, options.repeats, options.stores = [100], 1, ["disk"]
+        options.sizes, options.repeats, options.stores, options.servers = [100], 1, ["disk"], []
     for name in [name for name in os.environ if name.startswith("DUNLIN_")]:
         del os.environ[name]  # a node would take it for configuration
     files_max = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
-    rows, interfaces = [], {}
+    rows, failures, interfaces = [], [], {}
     for store in options.stores:
         with running_site(options.program, store, options.seed) as site:
             interfaces |= interfaces_of(site)
             rows += measure(site, options)
+            failures += site.failures
     if not options.smoke:
         report(rows)
     missing = [n for n, form in interfaces.items() if not any(re.match(form, r.text) for r in rows)]
     print(f"\nNot timed, {len(missing)} of {len(interfaces)}: {', '.join(missing)}")
-    return 0
+    for failure in failures:
+        print(f"Failed: {failure}")
+    return 1 if failures else 0
 
 
 if __name__ == "__main__":

@@ -4,6 +4,7 @@ import base64
 import contextlib
 import hmac
 import http.client
+import itertools
 import json
 import random
 import shlex
@@ -34,20 +35,25 @@ from kit.slow import WAIT_S
 from kit.wire import Wire
 
 LOGINS = "anonymous file catalog scram certificate jwt service signature token device".split()
-TRANSPORTS = "tcp tls websocket websocket_tls unix amqp".split()
+TRANSPORTS = "tcp tls websocket websocket_tls unix amqp amqp_tls".split()
 EVERYTHING = {"client_id": "any", "topics": [{"filter": "#"}]}
 PASSWORD = "a-password-of-the-benchmark"
+RESTART_S = 300
 
 
 class Site:
-    """Requests go to the node `near`. Connected clients are on `far`, which may be the same."""
+    """Requests go to the node `near`. The steps' clients are on `far`, which may be the same."""
 
     def __init__(self, store: str, nodes: list[Node], seed: int, stack: contextlib.ExitStack):
         self.store, self.nodes, self.near, self.far = store, nodes, nodes[0], nodes[-1]
         self.random, self.size, self.number = random.Random(seed), 0, 0
-        self.names: list[str] = []
+        self.old: list[str] = []  # the latest users with a group and a command
+        self.online: list[str] = []
+        self.failures: list[str] = []
+        self.database_url = ""
+        self.backend: Any = None
         self.connections = threading.local()
-        self.ports = dict(zip([*TRANSPORTS, "registry", "product"], free_ports(8), strict=True))
+        self.ports = dict(zip([*TRANSPORTS, "registry", "product"], free_ports(9), strict=True))
         self.folder = self.near.folder
         self.ca = Authority(self.folder, serial=1)
         self.webhook = stack.enter_context(MockWebhook())
@@ -55,11 +61,17 @@ class Site:
         self.service = stack.enter_context(outside_logins.Service())
         stack.callback(self.service.shutdown)
         self.arrived = threading.Semaphore(0)
-        self.webhook.answer = lambda payloads: self.arrived.release() or 200
+        self.webhook.answer = self.answer_webhook
         self.remote.answer = lambda publish: self.arrived.release() or 0
         for node in nodes:
             self.configure(node)
         self.add_listeners()
+
+    def answer_webhook(self, payloads: list[str]) -> int:
+        if "fail" in payloads:
+            return 503
+        self.arrived.release()
+        return 200
 
     # -- the configuration --
 
@@ -110,6 +122,15 @@ class Site:
         self.near.config["listeners"] += [*listeners, registry | {"tls": tls}]
         self.near.config["product"]["address"] = address["product"]
 
+    def reload_with(self, connectors: list[Any], rules: list[Any]) -> None:
+        """In addition to those of configure()."""
+        for node in self.nodes:
+            more = {"connectors": node.config["connectors"] + connectors}
+            more["rules"] = node.config["rules"] + rules
+            node.config_path.write_text(json.dumps(node.config | more))
+            status, text = node.api.call("POST", "/api/v1/reload")
+            assert status == 200, text
+
     # -- the state --
 
     def prepare(self) -> None:
@@ -128,8 +149,25 @@ class Site:
             ["openssl", "x509", "-noout", "-serial", "-in", self.ca.folder / "meter.pem"], text=True
         ).strip()[len("serial=") :]
         (self.folder / "users.csv").write_text(f"name,password\nimported,{PASSWORD}\n")
+        (self.folder / "devices.csv").write_text("client_id,key,secret\nGID_csv@@@1,DC.k,DC.s\n")
+        hashed = f"$6${'A' * 16}${'A' * 86}=="
+        (self.folder / "passwords").write_text(f"mosquitto:{hashed}\n")
+        plain = Node(self.near.binary, self.folder / "plain", {}, None)  # it generates an API key
+        del plain.config["http"]["keys"]
+        plain.config["access"] = {"users": [{"name": "ann", "password": PASSWORD}]}
+        plain.start().stop()
+
+    def connect_clients(self) -> None:
+        """Those that stay connected. A restart has disconnected the earlier ones."""
+        for node in self.nodes:
+            while node.clients:
+                node.clients.pop().close()
+        for name, node in zip(self.online, itertools.cycle(self.nodes)):
+            node.client(f"online-{name}", keep_alive=0).subscribe(f"online/{name}")
         self.publisher = self.near.client("publisher", keep_alive=0)
         if self.store == "disk":
+            if self.backend:
+                self.backend.socket.close()
             self.backend = Amqp(self.ports["amqp"], KEY, SECRET, heartbeat=0)
             self.backend.consume("up")
         lamp = Wire.open(self.far.port, "lamp", keep_alive=0)
@@ -138,16 +176,19 @@ class Site:
 
     def grow(self, size: int) -> None:
         """For each user a credential, an offline session, a retained and a queued message. Every
-        second session has a shared subscription, every third a command, and so on."""
+        second session has a shared subscription, every third a command, and so on. A cluster
+        admits only 20,000 groups, so there it is every sixth."""
         names = [f"{self.random.getrandbits(48):012x}" for _ in range(size - self.size)]
-        self.size, self.names = size, self.names + names
+        self.size, self.old = size, names[3::6]
+        self.online += names[::20]
+        members = set(names[1::2] if self.store == "disk" else self.old)
         for some in parts_of(names, 1000):
             users = [{"name": name, "secret": PASSWORD} for name in some]
             self.api("POST", "import/users", {"users": users})
             if self.store == "disk":
                 self.api("POST", "queues/old/messages", {"messages": [{"body": n} for n in some]})
         for some in parts_of(names, 100):
-            self.add_sessions(some)
+            self.add_sessions(some, members)
         command = {"topic": "set", "payload": "on", "expiryS": 36_000}
         requests = [("POST", "devices", {"clientId": f"GID_many@@@{n}"}) for n in names]
         requests += [("PUT", f"clients/{n}/commands/{n}", command) for n in names[::3]]
@@ -157,13 +198,12 @@ class Site:
             requests.append(("POST", "identities", identity | {"clientId": n, "name": f"i{n}"}))
         with ThreadPoolExecutor(16) as pool:
             list(pool.map(lambda request: self.api(*request), requests))
-        for name in names[::20]:
-            self.far.client(f"online-{name}", keep_alive=0).subscribe(f"online/{name}")
+        self.connect_clients()
 
-    def add_sessions(self, names: list[str]) -> None:
+    def add_sessions(self, names: list[str], members: set[str]) -> None:
         clients = [Wire(self.far.port) for _ in names]
-        for n, (client, name) in enumerate(zip(clients, names, strict=True)):
-            filters = [f"dev/{name}/#"] + [f"$share/{name}/jobs/{name}"] * (n % 2)
+        for client, name in zip(clients, names, strict=True):
+            filters = [f"dev/{name}/#"] + [f"$share/{name}/jobs/{name}"] * (name in members)
             client.send(wire.connect(name, clean=False, user=name, password=PASSWORD))
             client.send(wire.subscribe(client.next_pid(), [(f, 1) for f in filters]))
             client.publish(f"state/{name}", "on", 1, retain=True)
@@ -177,10 +217,11 @@ class Site:
         now_ms = int(1000 * time.time())
         return {
             "new": f"own{self.number}",
-            "old": self.random.choice(self.names[3::6]),  # it has a group and a command
+            "old": self.random.choice(self.old),
             "last_page": str(self.size // 10),
             "tcp": f"127.0.0.1:{self.near.port}",
             "key": KEY,
+            "database": self.database_url,
             "password": PASSWORD,
             "serial": self.serial,
             "ca": json.dumps(self.ca.certificate.read_text()),
@@ -192,6 +233,8 @@ class Site:
     # -- the steps --
 
     def run(self, step: str) -> Any:
+        if step == "dunlin serve":
+            return self.start(self.near.config["node"]["name"])
         kind, _, rest = step.partition(" ")
         if kind.isupper():
             path, _, body = rest.partition(" ")
@@ -203,7 +246,13 @@ class Site:
             "transport": self.use_transport,
             "connector": self.use_connector,
             "online": self.connect,
-            "offline": lambda *words: self.connect(*words).go_offline(),
+            "member": self.add_offline_member,
+            "fail": self.add_failing_message,
+            "reconnect": self.connect_clients,
+            "exit": self.await_exit,
+            "start": self.start,
+            "stop": lambda name: self.node(name).stop(),
+            "kill": self.kill_far_node,
             "await": self.await_route,
         }
         return steps[kind](*shlex.split(rest))
@@ -264,20 +313,46 @@ class Site:
             client.subscribe(topic_filter, 1)
         return client
 
+    def add_offline_member(self, name: str, topic_filter: str) -> None:
+        self.connect(name, f"$share/{name}/{topic_filter}").go_offline()
+        wait_until(lambda: not self.api("GET", f"shares/{name}")["shares"][0]["connectedMembers"])
+
+    def add_failing_message(self, rule: str) -> None:
+        wait_until(lambda: self.api("GET", f"rules/{rule}")["state"] == "running")
+        self.publisher.publish_acked(f"{rule}/report", "fail")
+        wait_until(lambda: self.api("GET", f"rules/{rule}")["state"] == "retrying")
+
+    def node(self, name: str) -> Node:
+        return next(node for node in self.nodes if node.config["node"]["name"] == name)
+
+    def start(self, name: str) -> None:
+        """Until it is ready, which can take longer than a test may wait."""
+        node = self.node(name)
+        node.launch_only()
+        wait_until(node.api.ready, RESTART_S, f"the start of {name}", every=0.005)
+        self.connections = threading.local()
+
+    def await_exit(self) -> None:
+        assert self.near.process.wait(RESTART_S) == 0, self.near.log_tail()
+
+    def kill_far_node(self) -> None:
+        self.far.kill9()
+        wait_until(lambda: self.api("GET", "cluster")["others"][0]["standing"] == "dead", RESTART_S)
+
     def dial(self, listener: str) -> Any:
         if listener == "unix":
             local = socket.socket(socket.AF_UNIX)
             local.connect(str(self.folder / "mqtt.sock"))
             return local
         stream = Wire.dial(self.ports[listener], WAIT_S)
-        if context := self.contexts.get(listener.removeprefix("websocket_")):
+        if context := self.contexts.get(listener.rpartition("_")[2]):
             stream = context.wrap_socket(stream, server_hostname="localhost")
         return WebSocket(stream) if listener.startswith("websocket") else stream
 
     def use_transport(self, name: str) -> None:
         """Connects, and with MQTT also sends itself a message."""
-        if name == "amqp":
-            return Amqp(self.ports[name], KEY, SECRET).close()
+        if name.startswith("amqp"):
+            return Amqp(self.ports[name], KEY, SECRET, sock=self.dial(name)).close()
         client = Wire.open(None, f"by-{name}{self.number}", sock=self.dial(name))
         client.subscribe(f"by/{name}")
         client.publish(f"by/{name}", "x")
@@ -310,7 +385,8 @@ class Site:
         self.publisher.publish_acked(f"{name}/report", "x")
         if name == "up":
             return self.backend.ack(self.backend.take()[0])
-        assert self.arrived.acquire(timeout=WAIT_S)
+        if name in ("webhook", "mqtt"):  # for the others, the PUBACK has waited
+            assert self.arrived.acquire(timeout=WAIT_S)
 
 
 def parts_of(names: list[str], size: int) -> Iterator[list[str]]:

@@ -39,8 +39,9 @@ class Amqp:
         signed=b"1700000000000",
         instance: str = "any",
         heartbeat: int = 30,
+        sock: socket.socket | None = None,
     ):
-        self.socket = socket.create_connection(("127.0.0.1", port), timeout=10)
+        self.socket = sock or socket.create_connection(("127.0.0.1", port), timeout=10)
         self.input = b""
         user = base64.b64encode(f"0:{instance}:{key}".encode())
         password = base64.b64encode(hmac.new(secret.encode(), signed, hashlib.sha1).digest())
