@@ -66,7 +66,7 @@ beside_release() {
   local kept
   kept=$(tests/released.sh) || return
   RELEASED_PROGRAM=$kept/dunlin DUNLIN_BIN=$bin/../broker/dunlin "$(tests/e2e/venv.sh)" -m pytest -q \
-    tests/e2e/install/test_{released{,_load},helm_chart}.py tests/e2e/postgresql/test_postgresql_{upgrade,heartbeat,locked_rows,protections,wrong_database}.py \
+    tests/e2e/install/test_{released{,_load},helm_chart}.py tests/e2e/postgresql/test_postgresql_{upgrade,fence_faults,heartbeat,locked_rows,protections,wrong_database}.py \
     tests/e2e/commands/test_receipts_upgrade.py tests/e2e/rules/test_rocketmq_upgrade.py tests/e2e/delivery/test_pages.py
 }
 compare_with_release() {

@@ -277,7 +277,8 @@ absl::StatusOr<bool> database_port::await_first_lease() {
       {.id = id,
        .process = std::ranges::find(view.nodes, view.self, &postgresql::node_row::id)->process,
        .has_lease = [this] { return database_.has_lease(); },
-       .read_nodes = [this] { database_.beat_now(); }});
+       .read_nodes = [this] { database_.beat_now(); },
+       .note_ended = [this](const std::string& name) { database_.note_ended(name); }});
   others->set_registered(to_roster(view.nodes));
   return true;
 }
@@ -290,16 +291,16 @@ void database_port::follow() {
   });
 }
 
-// An expelled node that cannot reach the database learns of it here. One that gossip still reaches
-// gets more time before it is expelled.
+// A fenced or expelled node that cannot reach the database learns of it here. One that gossip still
+// reaches gets more time before it is expelled.
 void database_port::watch_nodes(const postgresql::cluster_view& view) {
   other_nodes* others = node_.others();
   if (!others) return;
   others->set_registered(to_roster(view.nodes));
   std::map<std::string, int32_t> live;  // the latest process of each name
   for (const postgresql::node_row& row : view.nodes) {
-    if (row.expelled) others->report(row.name, report_expulsion{row.id});
-    if (!row.expelled) live[row.name] = row.id;
+    if (row.expelled || row.fenced) others->report(row.name, report_expulsion{row.id});
+    if (!row.expelled && !row.fenced) live[row.name] = row.id;
   }
   if (asks_gossip_.exchange(true)) return;
   others->describe([this, live = std::move(live)](const operate::cluster_facts& facts) {

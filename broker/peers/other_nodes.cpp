@@ -377,6 +377,8 @@ void other_nodes::act_on(const cluster::membership_effects::change& c) {
   if (e.process.incarnation() != c.process.incarnation()) e.last_expulsion = {};
   e.process = c.process;
   if (c.gone) e.reached = e.told = e.caught_up = e.is_too_old = e.serves = false;
+  if (database_ && c.gone && c.standing == cluster::standing::dead)
+    database_->note_ended(c.process.name());
   company_ = std::any_of(others_.begin(), others_.end(),
                          [](const auto& o) { return o.second.may_be_alive; });
   if (!e.actor) {

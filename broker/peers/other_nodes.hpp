@@ -54,6 +54,8 @@ class other_nodes {
     std::string process;  // of this node's row
     std::function<bool()> has_lease;
     std::function<void()> read_nodes;  // causes set_registered() soon
+    // Some node has lost both its links to this one, and was refused when it dialed again.
+    std::function<void(const std::string& name)> note_ended;
   };
   // Before start(): only nodes that write to this database belong to the cluster.
   void use_database(database_link d);

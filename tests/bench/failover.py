@@ -38,20 +38,18 @@ class Receiver(BaseHTTPRequestHandler):
         pass
 
 
-def time_return(database: Database, lost: list[str], abandoned: int) -> None:
-    expelled = "SELECT extract(epoch FROM expelled_at) FROM dunlin.node WHERE expelled"
-    expelled_at = float(wait_until(lambda: database.sql(expelled), 60, "the expulsion", every=1))
+def time_return(killed_at: float, lost: list[str], abandoned: int) -> None:
     print(f"{len(lost)} clients lost their node")
 
     def returns() -> dict[str, float]:
         connects = (e for e in list(events.values()) if e["eventType"] == "connect")
-        late = {e["clientId"]: s for e in connects if (s := e["time"] / 1000 - expelled_at) > 0}
+        late = {e["clientId"]: s for e in connects if (s := e["time"] / 1000 - killed_at) > 0}
         return {name: late[name] for name in lost if name in late}
 
     wait_until(lambda: len(returns()) >= len(lost) - abandoned, 120, "their return", every=2)
     seconds = sorted(returns().values())
     print(f"resumed {seconds[len(seconds) // 2]:.1f} s (median) and {seconds[-1]:.1f} s (last) "
-          "after its expulsion")  # fmt: skip
+          "after the kill")  # fmt: skip
 
 
 def has_one_tcpclean_each(lost: list[str]) -> bool:
@@ -78,8 +76,9 @@ def run(cluster: Cluster, database: Database, clients: int) -> bool:
                 ON n.id = s.node WHERE n.name = '{victim.config["node"]["name"]}'"""
         ).splitlines()
         time.sleep(2)
+        killed_at = time.time()
         victim.kill9()
-        time_return(database, lost, abandoned=20)
+        time_return(killed_at, lost, abandoned=20)
         passed = [load.result()["exit_code"] == 0 for load in (a, b)]
     wait_until(lambda: has_one_tcpclean_each(lost), 60, "one tcpclean for each connection", every=2)
     print("one tcpclean for each connection")

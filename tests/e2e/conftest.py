@@ -209,6 +209,19 @@ def make_postgresql(postgresql_cleanup):
     return make
 
 
+@pytest.fixture
+def make_firewall(make_node, postgresql_cleanup):
+    """make_firewall(database) -> a Firewall that outlasts its nodes."""
+    from kit.firewall import Firewall  # after register_assert_rewrite()
+
+    def make(database):
+        wall = Firewall(make_node, database)
+        postgresql_cleanup.callback(wall.close)
+        return wall
+
+    return make
+
+
 @pytest.fixture(scope="session")
 def java_tools():
     missing_tools = [tool for tool in ("java", "javac", "mvn") if shutil.which(tool) is None]

@@ -24,7 +24,7 @@ std::unique_ptr<world> database::start(size_t node, const proto::Limits& limits,
   if (clustered)
     c.observe([w = w.get()](const inbox::cluster_view& view) {
       for (const postgresql::node_row& row : view.nodes)
-        if (row.expelled) w->others().report(row.name, report_expulsion{row.id});
+        if (row.expelled || row.fenced) w->others().report(row.name, report_expulsion{row.id});
     });
   return w;
 }

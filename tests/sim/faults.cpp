@@ -103,6 +103,14 @@ void faults::disturb_database(size_t node, kind k) {
         [this, node] { nodes_.db().of(node).fault = {}; });
 }
 
+void faults::fence(size_t node) {
+  if (nodes_.size() == 1 || !nodes_.runs(node) || active_.contains({"database", "pause"})) return;
+  disturb_database(node, random_.one_in(2) ? kind::isolate : kind::flaky);
+  for (size_t other = 0; other < nodes_.size(); ++other)
+    if (other != node) nodes_.net().break_connections(nodes::address(node), nodes::address(other));
+  nodes_.db().tables().fence(nodes_.db().of(node).id());
+}
+
 void faults::outage() {
   if (std::ranges::any_of(active_, [](const auto& a) { return a.first.second == "isolate"; }) ||
       active_.contains({"database", "pause"}))
@@ -151,6 +159,8 @@ void faults::inject() {
       return disturb_database(node, k);
     case kind::outage:
       return outage();
+    case kind::fence:
+      return fence(node);
   }
 }
 
@@ -180,6 +190,9 @@ void faults::work() {
     if (nodes_.runs(node) || std::exchange(s.is_down, true)) continue;
     s.is_stopping = false;
     s.killed_ms = nodes_.now_ms();
+    // Only the process has ended, or its machine too.
+    if (nodes_.has_database() && random_.one_in(2))
+      nodes_.db().tables().fence(nodes_.db().of(node).id());
     begin(node_name(node), "kill", down_ms, [this, node] {
       nodes_.start(node);
       state_[node].is_down = false;

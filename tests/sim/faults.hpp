@@ -33,6 +33,7 @@ class faults {
     isolate,  // a node from the database, in one direction or both
     flaky,    // its requests are late, and its responses get lost
     outage,   // of the database
+    fence,    // of a living node, whose links and database connections break at once
   };
   faults(nodes& n, fakes::seeded_random& r, recorder& log, std::vector<kind> kinds)
       : nodes_(n), random_(r), log_(log), kinds_(std::move(kinds)), state_(n.size()) {}
@@ -62,6 +63,7 @@ class faults {
   void finish_start(size_t node);
   void stop(size_t node);
   void disturb_database(size_t node, kind k);
+  void fence(size_t node);
   void outage();
   void update_reachable();
 

@@ -19,8 +19,8 @@ using history::mode;
 std::vector<faults::kind> kinds_of(scenario s, uint64_t seed) {
   using enum faults::kind;
   if (s.mode == mode::postgresql)
-    return {kill, kill,    kill_all, pause, pause, partition,
-            stop, isolate, isolate,  flaky, flaky, outage};
+    return {kill,    kill,    kill_all, pause, pause,  partition, stop,
+            isolate, isolate, flaky,    flaky, outage, fence};
   if (s.faults == schedule::single_node) return {kill, slow_disk, slow_disk};
   // Most exemptions need a crash or a network fault, so two thirds of the runs have only one type.
   if (seed % 3 == 0) return {kill, kill, kill, kill, kill_all, reset};

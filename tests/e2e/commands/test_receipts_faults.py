@@ -22,6 +22,7 @@ from kit.commands import Commands
 from kit.deployment import DISK
 from kit.mock_backends import MockWebhook
 from kit.node import wait_until
+from kit.postgresql_nodes import await_exit_after_expulsion
 from kit.seed import SEED
 from kit.wire import Closed, Nothing, Wire
 
@@ -178,6 +179,15 @@ def test_no_receipt_is_missing_or_false(deploy, make_postgresql):
         node.launch_only()
         node.await_ready()
 
+    def fence_falsely(node):
+        schema = "SELECT pronamespace::regnamespace FROM pg_proc WHERE proname = 'fence'"
+        fence = f"""SELECT {database.sql(schema)}.expel(id, NULL, only_fences => true)
+            FROM dunlin.node WHERE name = '{node.config["node"]["name"]}' AND NOT expelled"""
+        wait_until(lambda: not node.running() or "t" in database.sql(fence), what="the fence")
+        await_exit_after_expulsion(node)
+        node.launch_only()
+        node.await_ready()
+
     def fail_over():
         server.failover()
         server.start()
@@ -194,8 +204,10 @@ def test_no_receipt_is_missing_or_false(deploy, make_postgresql):
             faults = [lambda: kill(nodes[0])] * 3
         else:
             server = make_postgresql(standbys=2)
-            nodes = deploy(config | server.database().config(), count=3)
+            database = server.database()
+            nodes = deploy(config | database.config(), count=3)
             faults = [lambda: kill(nodes[0]), fail_over, lambda: kill(nodes[1])]
+            faults.append(lambda: fence_falsely(nodes[2]))
         run = Run(nodes)
         records = run.through(faults * ROUNDS, hook)
     assert run.history.violations("commands") == []

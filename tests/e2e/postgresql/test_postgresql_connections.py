@@ -13,6 +13,7 @@ from pathlib import Path
 
 import pytest
 from kit.certificates import Authority
+from kit.firewall import await_beats, fenced
 from kit.node import free_ports, port_open, wait_until
 from kit.postgresql import as_server_user
 from kit.postgresql_nodes import await_refusal, end_connections, member, troubles
@@ -145,6 +146,19 @@ def pgbouncer(postgresql_cleanup):
 
 def test_pgbouncer_in_transaction_mode(database, pgbouncer, make_cluster):
     assert_delivers(*make_cluster(2, pgbouncer(database, "transaction", 5)).nodes)
+
+
+@pytest.mark.parametrize("mode", ["session", "transaction"])
+def test_no_node_behind_pgbouncer_is_fenced(database, pgbouncer, make_firewall, mode):
+    wall = make_firewall(database)
+    pooled, direct = wall.add(pgbouncer(database, mode, 10)), wall.add()
+    wall.await_watching()
+    locked = "SELECT name FROM dunlin.node WHERE locked_on IS NOT NULL"
+    assert database.sql(locked) == "n2"
+    wall.reject_cluster_port()
+    await_beats(database)
+    assert fenced(database) == []
+    assert_delivers(pooled, direct)
 
 
 def test_pgbouncer_in_session_mode_with_room_for_one_node(database, pgbouncer, make_node):

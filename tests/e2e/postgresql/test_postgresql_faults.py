@@ -99,6 +99,19 @@ def test_a_node_is_partitioned_from_the_database(database, make_cluster, make_fl
     assert fleet.finish() == []
 
 
+def test_a_living_node_is_fenced(database, make_firewall, make_fleet):
+    wall = make_firewall(database)
+    nodes = [wall.add() for _ in range(3)]
+    fleet = make_fleet(nodes)
+    wall.await_watching()
+    with fleet.fault("isolate", nodes[0].port):
+        wall.fence_falsely(nodes[0])
+        fleet.await_progress()
+        wall.open()
+        await_exit_after_expulsion(nodes[0])
+    assert fleet.finish() == []
+
+
 def test_the_nodes_are_partitioned_from_each_other(network, remote_nodes, database, make_fleet):
     fleet = make_fleet(remote_nodes)
     # Not recorded as a fault: no connection ends, so every will stays due.

@@ -19,8 +19,9 @@ def test_sessions_move_on_after_a_short_lease(database, make_cluster):
     device = stored(n1, "device")
     device.subscribe("t", 1)
     assert clean(n2, "p").publish_acked("t", "kept") == 0
-    n1.kill9()
+    n1.freeze()  # a killed node would be fenced
     assert stored(n2, "device").take().payload == b"kept"
+    n1.kill9()
 
 
 def test_each_node_is_expelled_after_its_own_lease(database, make_node):

@@ -33,7 +33,8 @@ def test_a_lost_node_loses_nothing(database, make_cluster, fault, qos):
     assert result["expected"] == result["sent"] > 800
     # The node had four publishers, one client that stays away, and the subscriber of the wills.
     assert failover["resumed"] >= 5 and failover["abandoned"] >= 1
-    assert failover["longest_outage_seconds"] > 3  # the others waited for its lease to end
+    if fault == "freeze":
+        assert failover["longest_outage_seconds"] > 3  # the others waited for its lease to end
     stored = "SELECT count(*) FROM dunlin.session"
     wait_until(lambda: int(database.sql(stored)) == failover["abandoned"], what="the cleanup")
 

@@ -205,7 +205,7 @@ void database_connection::advance(lane& l) {
     l.due_ms = now_ms + latency() + fault.row_ms * static_cast<int64_t>(c.rows);
   }
   if (l.at == stage::requested && now_ms >= l.due_ms && !fault.holds_requests) {
-    if (c.writes && tables_.is_expelled(id_))
+    if (c.writes && !tables_.may_write(id_))
       c.response = [this] { fence(); };
     else if (!c.writes || !c.response)
       c.response = c.execute();

@@ -222,7 +222,7 @@ inbox::claim_result tables::claim(int32_t n, const inbox::claim_request& c) {
   session& s = sessions_.try_emplace(c.id, session{.id = c.id}).first->second;
   const int32_t owner = s.node;
   if (s.claim > c.known_claim) return {claim_outcome::outdated, owner, {s.id, s.queue, number}};
-  if (owner != 0 && !is_expelled(owner)) {
+  if (owner != 0 && may_write(owner)) {
     if (owner != n) {
       s.waiting.insert(n);
       mail_[++letters_] = {.node = owner, .revoked = inbox::grant{.id = s.id, .claim = s.claim}};

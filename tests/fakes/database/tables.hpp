@@ -33,6 +33,9 @@ class tables {
   // Unless the node has beaten since `seen`.
   bool expel(int32_t n, std::optional<int64_t> seen);
   bool is_expelled(int32_t n) const { return expelled_at_.contains(n); }
+  // The test decides when, since there are no locks.
+  void fence(int32_t n) { nodes_.at(n - 1).fenced = true; }
+  bool may_write(int32_t n) const { return !is_expelled(n) && !nodes_.at(n - 1).fenced; }
 
   // -- sessions --
   inbox::claim_result claim(int32_t n, const inbox::claim_request& c);

@@ -316,9 +316,7 @@ absl::StatusOr<rows> connection::run(const std::string& sql, const parameters& a
     return failed;
   }
   auto result = collect(timeout);
-  if (prepares && !is_prepared && result.ok() && is_open() && has_own_backend_ &&
-      !has_lost_statement_)
-    prepare(std::move(s));
+  if (prepares && !is_prepared && result.ok() && has_own_backend()) prepare(std::move(s));
   return result;
 }
 

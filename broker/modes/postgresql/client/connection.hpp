@@ -54,6 +54,8 @@ class connection {
   // Connects to the first host that responds and accepts writes, unless the connection is open.
   absl::Status open();
   bool is_open() const { return connection_ != nullptr; }
+  // Whether it is open, and no pooler may give each transaction another backend.
+  bool has_own_backend() const { return is_open() && has_own_backend_ && !has_lost_statement_; }
 
   // One statement, in one round trip. On a timeout the connection is closed and the statement is
   // not cancelled, because a cancelled COMMIT reports success without a standby.

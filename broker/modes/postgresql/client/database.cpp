@@ -120,6 +120,7 @@ void database::keep_lease() {
     if (status.ok()) status = beat(sent_ms);
     if (status.ok()) {
       next_ms = std::min({next_ms, next_work_report_ms_, lease_.next_expulsion_ms()});
+      fence_ended_nodes();
       record_protections();
       expel_silent_nodes();
       load_routes_without_lane();
@@ -201,11 +202,11 @@ absl::Status database::beat(uint64_t sent_ms) {
   std::unique_lock lock(mutex_);
   if (address_.starts_with(':')) address_.insert(0, connection_.local_host());
   const parameters arguments(process_, confirmed_beat_, routes_seen_, text{address_}, renews,
-                             reads_work);
+                             reads_work, connection_.has_own_backend());
   lock.unlock();
   const auto began = std::chrono::steady_clock::now();
   const auto result = connection_.execute_prepared(
-      "SELECT * FROM " + schema_ + ".beat($1,$2,$3,$4,$5,$6)", arguments,
+      "SELECT * FROM " + schema_ + ".beat($1,$2,$3,$4,$5,$6,$7)", arguments,
       std::max(call_timeout, std::chrono::milliseconds(lease_ms() / 2)));
   // Bloated tables can make due_work() slow, or exceed a statement timeout. The lease comes first.
   if (reads_work && (!result.ok() || boot_clock_ms() > sent_ms + lease_ms() / 4))
@@ -222,7 +223,8 @@ absl::Status database::beat(uint64_t sent_ms) {
                           r[4].int64(),
                           r[5].boolean(),
                           {static_cast<uint64_t>(r[9].int32())},
-                          std::string(r[11].bytes())});
+                          std::string(r[11].bytes()),
+                          r[12].boolean()});
     if (seen.nodes.back().id == seen.self) confirmed_beat_ = seen.nodes.back().beat;
   }
   renews ? lease_.confirmed(seen.self, sent_ms, boot_clock_ms(), seen.nodes) : lease_.failed();
@@ -269,6 +271,22 @@ void database::report_failure(const absl::Status& why) {
 }
 
 // One for each beat, because an attempt can take a second.
+void database::fence_ended_nodes() {
+  std::unique_lock lock(mutex_);
+  for (const int32_t id : std::exchange(ended_, {})) lease_.note_ended(id);
+  lock.unlock();
+  const std::vector<int32_t> ended = lease_.to_fence();
+  if (ended.empty()) return;
+  const int32_t id = ended[static_cast<size_t>(confirmed_beat_) % ended.size()];
+  if (!returned_true(connection_.execute("SELECT " + schema_ + ".fence($1)", parameters(id))))
+    return;
+  lock.lock();
+  beat_wanted_ = true;
+  for (const node_row& n : view_.nodes)
+    if (n.id == id) log::warn("node_fenced", {{"node", n.name}, {"node_id", id}});
+}
+
+// The same.
 void database::expel_silent_nodes() {
   std::unique_lock lock(mutex_);
   const auto silent = lease_.to_expel(reachable_);
@@ -496,6 +514,18 @@ void database::set_address(std::string address) {
 void database::set_reachable(std::set<int32_t> nodes) {
   const std::lock_guard lock(mutex_);
   reachable_ = std::move(nodes);
+}
+
+void database::note_ended(const std::string& name) {
+  {
+    const std::lock_guard lock(mutex_);
+    // The oldest one, because its successor may have joined.
+    const auto oldest = std::ranges::find_if(
+        view_.nodes, [&](const node_row& n) { return n.name == name && !n.expelled && !n.fenced; });
+    if (oldest == view_.nodes.end()) return;
+    ended_.insert(oldest->id);
+  }
+  beat_now();
 }
 
 }  // namespace dunlin::postgresql

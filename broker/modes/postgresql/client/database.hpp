@@ -7,8 +7,8 @@
 //   if (db.has_lease()) acknowledge();
 //   db.stop();                        // expels this node, so that others take over at once
 //
-// One thread installs the schema, joins, beats and expels silent nodes. Another one calls the
-// observers, so that a slow observer cannot cost the lease.
+// One thread installs the schema, joins, beats, and fences and expels other nodes. Another one
+// calls the observers, so that a slow observer cannot cost the lease.
 //
 // The lease stands for all lanes: the node joins only when each has a connection, and does not
 // renew the lease while one cannot connect. Errors and locks do not count: all nodes have them.
@@ -115,7 +115,10 @@ class database {
   void set_address(std::string address);  // ":7946": on the host that reaches the database
   // The processes that gossip reaches, which get more time before they are expelled.
   void set_reachable(std::set<int32_t> nodes);
-  // Another node has read that the process with this ID was expelled.
+  // The cluster port of the node with this name has closed. It is fenced if its heartbeat
+  // connection has closed too.
+  void note_ended(const std::string& name);
+  // Another node has read that the process with this ID was fenced or expelled.
   void learn_of_expulsion(int32_t node) {
     if (node == node_id_) fence(absl::FailedPreconditionError("this node was expelled"));
   }
@@ -127,6 +130,7 @@ class database {
   absl::Status beat(uint64_t sent_ms);
   absl::Status check_lost_schema();
   std::string lasting_connection_error();
+  void fence_ended_nodes();
   void expel_silent_nodes();
   void load_routes_without_lane();
   void inspect_server();
@@ -170,6 +174,7 @@ class database {
   std::string address_;
   std::string protections_;  // one on each line
   std::set<int32_t> reachable_;
+  std::set<int32_t> ended_;  // since the last successful beat
   key cluster_id_{};
   cluster_view view_;
   uint64_t beats_ = 0;

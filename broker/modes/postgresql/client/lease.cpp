@@ -14,8 +14,14 @@ void lease::confirmed(int32_t self, uint64_t sent_ms, uint64_t now_ms,
   for (const node_row& n : nodes) {
     if (n.id == self || n.expelled) continue;
     const auto before = others_.find(n.id);
-    const bool silent = before != others_.end() && before->second.beat == n.beat;
-    present[n.id] = {n.beat, silent ? before->second.silent_ms + watched_ms : 0, n.times};
+    const bool is_known = before != others_.end();
+    observation seen{.beat = n.beat, .times = n.times, .has_beaten = is_known};
+    if (is_known && before->second.beat == n.beat) {
+      seen.silent_ms = before->second.silent_ms + watched_ms;
+      seen.has_beaten = before->second.has_beaten;
+      seen.has_ended = before->second.has_ended && !n.fenced;
+    }
+    present[n.id] = seen;
   }
   others_ = std::move(present);
 }
@@ -35,6 +41,18 @@ uint64_t lease::next_expulsion_ms() const {
     if (seen.silent_ms < seen.times.expel_after_ms())
       next_ms = std::min(next_ms, observed_ms_ + seen.times.expel_after_ms() - seen.silent_ms);
   return next_ms;
+}
+
+void lease::note_ended(int32_t id) {
+  const auto found = others_.find(id);
+  if (found != others_.end() && found->second.has_beaten) found->second.has_ended = true;
+}
+
+std::vector<int32_t> lease::to_fence() const {
+  std::vector<int32_t> ended;
+  for (const auto& [id, seen] : others_)
+    if (seen.has_ended) ended.push_back(id);
+  return ended;
 }
 
 }  // namespace dunlin::postgresql

@@ -1,5 +1,5 @@
-// When a node's lease ends, and which silent nodes it may expel. Pure: times are arguments, in
-// milliseconds of a clock that also advances while the process is frozen.
+// When a node's lease ends, and which other nodes it may fence or expel. Pure: times are
+// arguments, in milliseconds of a clock that also advances while the process is frozen.
 //
 // An observer that has read the beat value v at time t knows that beat v was sent before t, so that
 // node's lease ends before t + lease_ms. It expels no earlier than t + expel_after_ms, and only if
@@ -37,6 +37,7 @@ struct node_row {
   bool expelled = false;
   lease_times times{};
   std::string process{};  // 16 bytes
+  bool fenced = false;    // it can no longer write, but its lease may still run
 };
 
 class lease {
@@ -60,11 +61,17 @@ class lease {
   // When the next node will have been silent for expel_after_ms; UINT64_MAX: there is none.
   uint64_t next_expulsion_ms() const;
 
+  // The process of this node seems to have ended. That counts until the node beats again, and only
+  // if it has beaten since failed(): after a common failure, it may not have reconnected yet.
+  void note_ended(int32_t id);
+  std::vector<int32_t> to_fence() const;
+
  private:
   struct observation {
     int64_t beat = 0;
     uint64_t silent_ms = 0;
     lease_times times{};
+    bool has_beaten = false, has_ended = false;
   };
 
   lease_times times_;

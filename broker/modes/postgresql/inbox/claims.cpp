@@ -388,8 +388,9 @@ void claims::freed(const key& id) {
 
 void claims::on_beat() {
   const auto is_live = [this](int32_t node) {
-    return std::ranges::any_of(co_.view().nodes,
-                               [&](const auto& row) { return row.id == node && !row.expelled; });
+    return std::ranges::any_of(co_.view().nodes, [&](const auto& row) {
+      return row.id == node && !row.expelled && !row.fenced;
+    });
   };
   std::vector<key> unblocked;
   for (const key& id : blocked_)

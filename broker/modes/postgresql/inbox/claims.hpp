@@ -1,9 +1,9 @@
 // The sessions that this node owns, and the CONNECTs that wait for theirs. A part of the
 // coordinator.
 //
-// A session changes hands only when its owner releases it or is expelled, also between two
-// connections at the same node. So the connections of a client ID never overlap, and one session
-// actor serves one claim.
+// A session changes hands only when its owner releases it or is fenced or expelled, also between
+// two connections at the same node. So the connections of a client ID never overlap, and one
+// session actor serves one claim.
 //
 //   CONNECT -> claim -> load -> the registry makes the session -> ... -> release
 //                `-> busy: the owner gets mail, releases, and this node gets mail -> claim

@@ -147,10 +147,10 @@ END $$;
 -- `confirmed` is the value of node.beat that the caller has last seen committed. Unless the
 -- node `renews` its lease, the other nodes see it as silent. The lease of release 0.4 is 4 s.
 CREATE FUNCTION beat(p uuid, confirmed bigint, routes bigint, own_address text, renews bool,
-                     reports_work bool)
+                     reports_work bool, has_own_backend bool)
 RETURNS TABLE(id int, name text, address text, beat bigint, routes_seen bigint, expelled bool,
               routes_version bigint, queued_bytes bigint, server timestamptz, lease_ms int,
-              due bigint[], process uuid)
+              due bigint[], process uuid, fenced bool)
 LANGUAGE plpgsql SET lock_timeout = '1s' AS $$
 DECLARE
   written bigint; bytes bigint := queued_bytes();
@@ -160,14 +160,14 @@ BEGIN
   INSERT INTO outage SELECT * FROM unrecorded_outage() ON CONFLICT DO NOTHING;
   UPDATE node n
     SET beat_at = now(), beat = n.beat + renews::int, routes_seen = greatest(n.routes_seen, routes),
-      address = own_address
-    WHERE n.process = p AND NOT n.expelled RETURNING n.beat INTO written;
+      address = own_address, locked_on = hold_node_lock(n.id, has_own_backend)
+    WHERE n.process = p AND NOT n.expelled AND NOT n.fenced RETURNING n.beat INTO written;
   IF NOT FOUND THEN RAISE 'this node was expelled' USING ERRCODE = 'DN001'; END IF;
   IF written - renews::int < confirmed THEN
     RAISE 'the database has lost commits' USING ERRCODE = 'DN002';
   END IF;
   RETURN QUERY SELECT n.id, n.name, n.address, n.beat, n.routes_seen, n.expelled, v.version, bytes,
-      pg_postmaster_start_time(), coalesce(n.lease_ms, 4000), work, n.process
+      pg_postmaster_start_time(), coalesce(n.lease_ms, 4000), work, n.process, n.fenced
     FROM node n, routes_version v ORDER BY n.id;
 END $$;
 
@@ -185,14 +185,17 @@ END $$;
 
 -- Expels node `n` unless it has beaten since `seen`; with NULL, in any case. Deleting its lanes waits
 -- for its open writes, so whoever sees the expulsion sees all that the node has ever acknowledged.
-CREATE FUNCTION expel(n int, seen bigint) RETURNS bool LANGUAGE plpgsql SET lock_timeout = '1s' AS $$
+-- 99_n_fence.sql explains `only_fences`.
+CREATE FUNCTION expel(n int, seen bigint, only_fences bool DEFAULT false) RETURNS bool
+LANGUAGE plpgsql SET lock_timeout = '1s' AS $$
 DECLARE counted bigint;
 BEGIN
   PERFORM check_settings();
   -- One expeller at a time, so that whoever else holds these rows is a backend of that node.
   IF NOT pg_try_advisory_xact_lock(1685417580, n) THEN RETURN false; END IF;
   BEGIN
-    UPDATE node SET expelled = true, expelled_at = now()
+    UPDATE node SET fenced = fenced OR only_fences, expelled = NOT only_fences,
+        expelled_at = CASE WHEN NOT only_fences THEN now() END
       WHERE id = n AND beat = coalesce(seen, beat) AND NOT expelled;
     IF NOT FOUND THEN RETURN false; END IF;
     WITH gone AS (DELETE FROM lane WHERE node = n RETURNING bytes)

@@ -224,7 +224,7 @@ CREATE FUNCTION end_of_maybe_sent(s session) RETURNS bigint LANGUAGE sql IMMUTAB
   SELECT CASE WHEN s.stored THEN least(s.next, greatest(s.sent, s.acked + 65535)) ELSE s.next END $$;
 COMMENT ON FUNCTION end_of_maybe_sent IS 'inherits';
 
--- The session's owner was expelled, so nobody knows what it has sent.
+-- The session's owner was fenced or expelled, so nobody knows what it has sent.
 CREATE FUNCTION orphaned(s session) RETURNS session LANGUAGE plpgsql AS $$
 BEGIN
   IF s.expires IS NOT NULL THEN RETURN s; END IF;  -- that owner had no client for it
@@ -297,7 +297,7 @@ RETURNS bytea
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off
 SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
-  gone int[] := ARRAY(SELECT id FROM node WHERE expelled);
+  gone int[] := ARRAY(SELECT id FROM node WHERE expelled OR fenced);
   c record; s session; number bigint; keeps bool; outcome int; cancelled bytea; begun bool;
   results bytea[] := '{}'; began timestamptz;
 BEGIN

@@ -97,6 +97,41 @@ TEST_F(Lease, AnExpelledNodeIsNotExpelledAgain) {
   EXPECT_FALSE(would_expel());
 }
 
+TEST_F(Lease, AnEndedNodeIsFencedUntilItBeatsAgain) {
+  ++other_.beat;
+  watch(1000);
+  EXPECT_TRUE(lease_.to_fence().empty());
+  lease_.note_ended(2);
+  watch(1000);
+  EXPECT_EQ(lease_.to_fence(), std::vector{2});
+  ++other_.beat;
+  watch(500);
+  EXPECT_TRUE(lease_.to_fence().empty());
+}
+
+TEST_F(Lease, AfterAFailureOfTheObserverANodeIsNotFencedBeforeItHasBeaten) {
+  ++other_.beat;
+  watch(500);
+  lease_.note_ended(2);
+  lease_.failed();
+  ++other_.beat;  // perhaps before the failure
+  watch(1000);
+  lease_.note_ended(2);
+  EXPECT_TRUE(lease_.to_fence().empty());
+}
+
+TEST_F(Lease, AFencedNodeIsExpelledNoSoonerThanAnother) {
+  ++other_.beat;
+  watch(500);
+  lease_.note_ended(2);
+  other_.fenced = true;
+  watch(4500);
+  EXPECT_TRUE(lease_.to_fence().empty());
+  EXPECT_FALSE(would_expel());
+  watch(500);
+  EXPECT_TRUE(would_expel());
+}
+
 // The other node sent its last beat just before the observer first read it, and its clock is slow.
 TEST_F(Lease, HasEndedBeforeAnybodyMayExpelItsNode) {
   fakes::seeded_random random;
