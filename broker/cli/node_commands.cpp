@@ -103,6 +103,13 @@ bool has_disk_store(const node_command& c) {
   return reply.ok() && reply->body.find("\ndunlin_store_refuses ") != std::string::npos;
 }
 
+// Before the next look at a task of the node. It grows, so a short task is seen to end soon.
+void pause_for_progress(std::chrono::steady_clock::time_point began) {
+  using namespace std::chrono_literals;
+  std::this_thread::sleep_for(std::clamp<std::chrono::nanoseconds>(
+      (std::chrono::steady_clock::now() - began) / 4, 5ms, 500ms));
+}
+
 // Returns when the node has ended, and tells now and then how far it is.
 int drain_node(const node_command& c) {
   api::Node before;
@@ -112,18 +119,20 @@ int drain_node(const node_command& c) {
   const auto accepted = ask(c, "POST", "/api/v1/drain");
   if (!accepted) return failed;
   if (accepted->status != 202) return refused(*accepted);
-  while (true) {
+  const auto began = std::chrono::steady_clock::now();
+  for (auto tell_at = began;; pause_for_progress(began)) {
     const auto reply =
         api::call(c.url, "GET", "/api/v1/node", {}, std::chrono::seconds(5), c.key, c.trust);
     api::Node n;
     if (!reply.ok() || api::from_answer(reply->body, n)) break;
     if (n.state() == "ready") break;  // it has started again
+    if (std::chrono::steady_clock::now() < tell_at) continue;
+    tell_at = std::chrono::steady_clock::now() + std::chrono::seconds(1);
     if (c.json)
       std::cout << reply->body << std::flush;
     else
       std::cout << number(n.connections()) << " clients and " << number(n.sessions())
                 << " sessions are left" << std::endl;
-    std::this_thread::sleep_for(std::chrono::seconds(1));
   }
   if (c.json) return ok;
   if (before.has_database())
@@ -181,7 +190,8 @@ int show_status(const node_command& c) {
 }
 
 int empty_node(const node_command& c, const std::string& path) {
-  for (std::string told;; std::this_thread::sleep_for(std::chrono::milliseconds(500))) {
+  const auto began = std::chrono::steady_clock::now();
+  for (std::string told;; pause_for_progress(began)) {
     api::Health h;
     if (!understood(ask(c, "POST", path + "/empty"), h)) return failed;
     if (h.status() == "empty") break;
