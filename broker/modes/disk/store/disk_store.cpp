@@ -224,7 +224,7 @@ absl::Status disk_store::open(bool was_repaired) {
     const auto requests = std::ranges::count_if(items, [](const item& i) { return i.damage.ok(); });
     // A second without work. The allocator keeps the buffers of a burst in this thread's heap,
     // where they would count as overload for as long as the node is idle.
-    if (items.empty() && !ledger_->has_work()) guard::give_memory_back();
+    if (items.empty() && uncommitted_.empty() && !ledger_->has_work()) guard::give_memory_back();
     size_t change_bytes = 0;
     for (const item& i : items) change_bytes += i.change_bytes;
     const clock::time_point wake = handle(items);
@@ -436,6 +436,7 @@ bool disk_store::write_batch() {
   return true;
 }
 
+// A postponed commit counts as a write that has failed, so its messages are kept.
 void disk_store::refuse(std::vector<item>& items) {
   for (const uncommitted& u : std::exchange(uncommitted_, {})) u.done(false);
   for (item& i : items) {
