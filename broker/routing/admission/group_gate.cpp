@@ -10,7 +10,8 @@ namespace dunlin {
 // Describes the group as a queue that is full at its low mark.
 core::queue_gate::sample group_gate::measure(const queue& q) const {
   constexpr core::amount capacity{4096, 4 << 20};
-  const uint64_t drained = q.removed - std::min(q.removed, last_.removed);
+  const bool is_first = last_.now_ms == 0;  // `removed` does not begin at 0
+  const uint64_t drained = is_first ? 0 : q.removed - std::min(q.removed, last_.removed);
   const uint64_t message_bytes = last_.length.bytes / std::max<uint64_t>(last_.length.messages, 1);
   return {.length = core::low_mark(capacity) - q.room,
           .capacity = capacity,

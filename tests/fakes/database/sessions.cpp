@@ -359,7 +359,12 @@ int64_t tables::subscribe(const std::vector<inbox::subscription_change>& changes
       continue;
     }
     if (shared && !sessions_.contains(id)) {
-      sessions_[id] = {.id = id, .queue = ++claims_, .stored = true, .is_group = true};
+      constexpr uint64_t first = 1 << 24;  // first_group_position()
+      sessions_[id] = {.id = id,
+                       .queue = ++claims_,
+                       .at = {.next = first, .acked = first, .sent = first},
+                       .stored = true,
+                       .is_group = true};
       subscriptions_[{postgresql::key_of(shared->filter), id}] = {
           claims_, {{.qos = 2, .retain_as_published = true}}, c.filter, kind::group, id};
     }

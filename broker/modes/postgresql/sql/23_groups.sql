@@ -107,6 +107,9 @@ BEGIN
       AND lasts[width_bucket(last, lasts)] - last = 0;
 END $$;
 
+-- Messages that deal() takes from beyond the front leave no free position for their return.
+CREATE FUNCTION first_group_position() RETURNS bigint LANGUAGE sql IMMUTABLE AS $$ SELECT 1::bigint << 24 $$;
+
 -- Moves chunks of a member back to a group, whose row it writes. False: the group has ended.
 CREATE FUNCTION return_to_group(from_queue bigint, lasts bigint[], size bigint, group_id uuid,
                                 to_front bool) RETURNS bool LANGUAGE plpgsql AS $$
@@ -114,9 +117,8 @@ DECLARE g session; moved int := cardinality(lasts); base bigint;
 BEGIN
   SELECT * INTO g FROM session WHERE id = group_id FOR UPDATE;
   IF NOT FOUND THEN RETURN false; END IF;
-  -- Unless the group was created anew since, it has given that many away. deal() also takes them from
-  -- beyond the front, which does not advance `acked`, so positions can become negative.
-  IF to_front AND g.next - g.messages >= moved THEN
+  -- deal() of release 0.8 would lose messages at negative positions.
+  IF to_front AND g.acked >= moved THEN
     base := g.acked - moved; g.acked := base; g.sent := base;
   ELSE
     base := g.next; g.next := base + moved;
@@ -288,6 +290,7 @@ COMMENT ON FUNCTION note_left_groups IS 'inherits';
 COMMENT ON FUNCTION sweep_left_groups IS 'inherits';
 COMMENT ON FUNCTION dealt_max IS 'inherits';
 COMMENT ON FUNCTION slow_member_max IS 'inherits';
+COMMENT ON FUNCTION first_group_position IS 'inherits';
 COMMENT ON FUNCTION return_to_group IS 'inherits';
 COMMENT ON FUNCTION has_affinity IS 'inherits';
 COMMENT ON FUNCTION move_chunks IS 'inherits';

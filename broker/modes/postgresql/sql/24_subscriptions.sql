@@ -54,7 +54,8 @@ BEGIN
       CONTINUE;
     END IF;
     IF c.group_key IS NOT NULL THEN
-      INSERT INTO session(id, queue, stored) VALUES (c.key, nextval('claim_number'), true)
+      INSERT INTO session(id, queue, stored, next, acked, sent)
+        SELECT c.key, nextval('claim_number'), true, p, p, p FROM first_group_position() p
         ON CONFLICT (id) DO UPDATE SET stored = true RETURNING queue INTO group_queue;
       -- Its route has its id as the key. If the route exists, the inbox may have messages, so any
       -- member keeps it, also one that needs none.
