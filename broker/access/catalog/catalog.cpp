@@ -172,8 +172,12 @@ absl::Status disk_catalog::load_numbers() {
   return at->status().ok() ? absl::OkStatus() : db_.error("cannot be read", at->status());
 }
 
+// A repair makes a database with another identity. So the stored checksum differs until the index
+// has been built again, even if another release has done the repair.
 uint64_t disk_catalog::sum_of_all() const {
-  uint64_t all = 0;
+  std::string identity;
+  db_->GetDbIdentity(identity).PermitUncheckedError();
+  uint64_t all = stable_hash(identity);
   for (const auto& [name, sum] : sums_) all ^= sum;
   return all;
 }

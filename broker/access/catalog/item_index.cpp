@@ -80,10 +80,10 @@ absl::StatusOr<std::vector<std::string>> item_index::keys(std::string_view withi
                                                           std::string_view from,
                                                           size_t most) const {
   std::vector<std::string> found;
-  const absl::Status s = scan(index_key(name_prefix, within), index_key(name_prefix, from), most,
-                              [&](const std::string& key, const std::string&) {
-                                found.push_back(key.substr(name_prefix.size()));
-                              });
+  absl::Status s = scan(index_key(name_prefix, within), index_key(name_prefix, from), most,
+                        [&](const std::string& key, const std::string&) {
+                          found.push_back(key.substr(name_prefix.size()));
+                        });
   if (!s.ok()) return s;
   return found;
 }
@@ -92,7 +92,7 @@ absl::StatusOr<group_counts> item_index::counts(std::string_view list, std::stri
                                                 size_t most) const {
   const std::string within = index_key(count_prefix, list);
   group_counts found;
-  const absl::Status s = scan(
+  absl::Status s = scan(
       within, index_key(within, from), most, [&](const std::string& key, const std::string& value) {
         found.emplace_back(key.substr(within.size()), std::strtoull(value.c_str(), nullptr, 10));
       });
