@@ -48,7 +48,7 @@ absl::Status add_present_user(const catalog::store& items, const catalog::User& 
 
 // A user that has moved to the catalog is no former one.
 absl::Status add_absent_user(const catalog::store& items, const std::string& name,
-                             const std::string& hash, bool has_external_grants,
+                             const std::string& hash, bool has_external_grants, bool is_inferred,
                              std::vector<Item>& changes) {
   const auto recorded = items.find_with_removed(key_of(name));
   if (!recorded.ok()) return recorded.status();
@@ -59,7 +59,13 @@ absl::Status add_absent_user(const catalog::store& items, const std::string& nam
   if (moved.ok() && !*moved)
     removal.set_credential_hash(hash.empty() && *recorded ? (*recorded)->credential_hash() : hash);
   removal.set_shared_its_name(!has_external_grants);
+  removal.set_is_inferred(is_inferred);
   return moved.status();
+}
+
+bool has_inferred_removal(const catalog::store& items, const std::string& name) {
+  const auto found = items.find_with_removed(key_of(name));
+  return found.ok() && *found && (*found)->is_inferred();
 }
 
 }  // namespace
@@ -90,9 +96,13 @@ bool configured_users::is_later_user(const catalog::User& u, const catalog::stor
 
 void configured_users::hold_later_users(const proto::Config& c, const catalog::store& items) {
   const std::lock_guard lock(mutex_);
-  for (const proto::User& u : c.access().users())
-    if (!in_force_->users.contains(u.name()) && is_later_user(credential_of(u), items))
-      held_.insert(u.name());
+  const bool is_start = items_ == nullptr;
+  for (const proto::User& u : c.access().users()) {
+    // While this node was down, it could not contest a removal.
+    const bool has_stayed =
+        in_force_->users.contains(u.name()) && (!is_start || has_inferred_removal(items, u.name()));
+    if (!has_stayed && is_later_user(credential_of(u), items)) held_.insert(u.name());
+  }
   published_.set(held_);
 }
 
@@ -183,8 +193,8 @@ void configured_users::request_write(std::unique_lock<std::mutex> lock) {
 void configured_users::write() {
   std::unique_lock lock(mutex_);
   is_outdated_ = false;
-  const auto edit = [now = in_force_, held = held_,
-                     omitted = omitted_](const catalog::store& items) {
+  const auto edit = [now = in_force_, held = held_, omitted = omitted_,
+                     adopted = adopted_](const catalog::store& items) {
     api::catalog_change change;
     absl::Status s;
     for (const auto& [name, u] : now->users)
@@ -194,7 +204,8 @@ void configured_users::write() {
     for (const auto& [name, hash] : omitted) {
       const auto again = now->users.find(name);
       if (again == now->users.end() || (held.contains(name) && !is_recorded(items, again->second)))
-        s.Update(add_absent_user(items, name, hash, now->has_external_grants, change.items));
+        s.Update(add_absent_user(items, name, hash, now->has_external_grants,
+                                 adopted.contains(name), change.items));
     }
     return s.ok() ? change : api::catalog_change(api::disk_fault(s));
   };

@@ -376,6 +376,21 @@ def test_a_user_that_only_one_node_lists_keeps_its_session(deploy, other_node):
     assert own.client("reader", 5, **login, **KEPT).connack.session_present
 
 
+@deployments(POSTGRESQL)
+def test_a_node_that_missed_a_removal_gives_the_later_user_nothing(deploy):
+    running, away = nodes = start(deploy, CONFIG | {"access": listing(ann="pw")})
+    phone(running, "tablet", "ann").go_offline()
+    await_records(*nodes)
+    away.stop()
+    rewrite(running, access=CONFIG["access"])
+    assert reload(running)[0] == 200
+    await_records(running, running)
+
+    away.config["access"] = listing(ann="another")
+    away.start().await_log("former_user_purged user=ann")
+    assert not phone(away, "tablet", "ann", "another").connack.session_present
+
+
 @both_clusters
 def test_a_token_does_not_purge_a_user_that_another_node_lists(deploy, tmp_path):
     access = with_jwt(tmp_path)
