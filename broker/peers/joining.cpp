@@ -51,8 +51,8 @@ void other_nodes::note_refusal(const std::string& address, const proto::Hello& t
       cluster::has_name_and_database(label, name) || (database_ && label == name);
   refusal r{now_ms() + again_ms, std::move(why)};
   if ((database_ || has_this_name) && !is_ready()) r.until_ms = now_ms() + again_while_starting_ms;
-  if (is_mute) {
-    r.until_ms = now_ms() + find_every_ms;
+  if (is_mute) r.until_ms = now_ms() + find_every_ms;
+  if (is_mute && !is_ready()) {
     // It may be a hung node that has registered a name. The next question then recognizes it.
     for (const std::string& registered : roster_.addresses())
       options_.resolve(registered, [this, registered](const std::vector<std::string>& numeric) {
