@@ -3,7 +3,8 @@
 //
 // Without a lease the node may have been expelled, and its clients may have published newer values
 // elsewhere. The database rejects such a node's writes, but its peers only compare stamps. A lease
-// that is valid after a message was stamped proves that no takeover preceded the stamp.
+// that is valid after a message was stamped proves that no takeover preceded the stamp, unless the
+// node was falsely fenced. Any peer that it reaches then makes it exit.
 //
 // Publishers get no acknowledgement meanwhile, so their flow control bounds what is withheld.
 #pragma once
