@@ -46,6 +46,7 @@ TEST(BacklogBoard, WarnsBeforeALongQueueExpires) {
 TEST(BacklogBoard, WarnsBeforeAShorterQueueExpiresOnlyIfItStandsOut) {
   const auto warnings = [](uint64_t of_backend, uint64_t of_devices) {
     std::vector<receiver_backlog> all;
+    all.reserve(20);
     for (int n = 0; n < 20; ++n)
       all.push_back({.name = std::to_string(n),
                      .length = {n == 0 ? of_backend : of_devices, 0},
