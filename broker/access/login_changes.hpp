@@ -28,8 +28,6 @@ class login_changes {
   // The users, roles or keys of the configuration have changed.
   void note_all() { of_all_ = ++count_; }
   bool has_all_since(uint64_t count) const { return of_all_ > count; }
-  // Whether the catalog has changed this name more recently than the configuration has changed.
-  bool is_later_than_all(std::string_view name) const { return has_since(name, of_all_); }
 
  private:
   static constexpr size_t places = 4096;

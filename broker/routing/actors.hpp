@@ -284,12 +284,14 @@ struct subscribe_to {
   uint16_t generation = 0;  // of the session: it gets a new one when it begins anew
   bool has_moved = false;   // the former node gives the subscription up after the answer
   int64_t claim = 0;  // of the session in the postgresql mode; an older connection has a lower one
+  bool is_withheld = false;  // as in group::member
 };
 struct unsubscribe_from {
   core::filter_ptr filter;
   core::shared_text group;
   receiver_status* status = nullptr;
   reply_to reply = {};
+  bool is_withheld = false;  // a member leaves only if its last subscribe_to had the same value
 };
 
 // A member of a shared subscription left before it had these messages: other members get them.

@@ -529,6 +529,7 @@ void shard::unsubscribe(unsubscribe_from& u) {
     feeds_.stop(u.status, u.filter.view());
   } else if (group* g = groups_.find(u.group, u.filter)) {
     group::member* m = g->find(u.status);
+    if (m && m->is_withheld != u.is_withheld) m = nullptr;
     if (m && announces(g->filter)) peers_->own().remove_text(g->text_of(*m).to_text());
     if (m) --t->uses;
     if (m) leave(*g, *m);

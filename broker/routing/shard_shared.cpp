@@ -36,6 +36,17 @@ void shard::route_to_group(group& g, const publish_item& item, const core::publi
   group::member* m =
       groups_.pick(g, item.routed_to(), from, settings_->topics, node_.inboxes.get());
   if (!m) return;
+  if (m->is_withheld) [[unlikely]] {
+    auto& all = g.of.members();
+    const auto other = std::ranges::find(all, false, &group::member::is_withheld);
+    // Without another member, the group's queue takes the messages. Until this shard knows that
+    // queue, the withheld member passes them on to the queue's shard.
+    if (other != all.end())
+      m = &*other;
+    else if (item.msg->qos() == 0 ||
+             group_name{g.filter, g.name}.home_shard(node_) == home().index())
+      return nobody_subscribes(item, from);
+  }
   // All are offline. One whose node is here can give the message to the first that comes back.
   const auto is_here = [](const group::member& i) { return !i.node || !i.node->is_away(); };
   if (auto& all = g.of.members(); !is_here(*m)) [[unlikely]]
@@ -167,8 +178,9 @@ void shard::look_at(const member_changed& c) {
 }
 
 void shard::leave(group& g, const group::member& m) {
-  if (m.to) queues_.leave(g, m.to->status);
+  const receiver_status* status = m.to ? m.to->status : nullptr;
   g.of.remove(static_cast<size_t>(&m - g.of.members().data()));
+  if (status) queues_.leave(g, status);
   remove_if_unused(g);
 }
 

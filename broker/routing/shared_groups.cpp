@@ -62,7 +62,7 @@ std::optional<member_text> member_text::parse(std::string_view text) {
 core::readiness group::member::readiness() const {
   if (node) return node->is_silent() ? std::min(told, core::readiness::slow) : told;
   const receiver_status& s = *to->status;
-  if (!s.online.load(std::memory_order_relaxed)) return core::readiness::offline;
+  if (is_withheld || !s.online.load(std::memory_order_relaxed)) return core::readiness::offline;
   const core::flow_state flow = s.last_flow();
   if (flow == core::flow_state::slow) return core::readiness::slow;
   if (flow == core::flow_state::paced_short) return core::readiness::waiting;
@@ -139,13 +139,15 @@ group& shared_groups::join(const subscribe_to& s, session_target& t, const topic
   if (group::member* m = g->find(t.status)) {
     m->id = s.id;
     m->options = s.options;
+    m->is_withheld = s.is_withheld;
   } else {
     ++t.uses;
     const bool by_claim =
         s.claim != 0 && settings.strategy_of(s.group.view()) == core::share_strategy::sticky;
-    g->of.add(
+    group::member& added = g->of.add(
         {&t, s.id, s.options,
          by_claim ? static_cast<uint64_t>(s.claim) : stable_hash(t.status->client_id.view())});
+    added.is_withheld = s.is_withheld;
   }
   return *g;
 }

@@ -46,11 +46,14 @@ struct group final : destination {
     peer_target* node = nullptr;  // where it is; null: here
     core::readiness told = core::readiness::offline;  // as other nodes are told, or have told
     bool uses_inbox = false;                          // persistent, at QoS 1 or 2
+    // Its subscription is forbidden, so it only keeps the group (session/connect/withheld.hpp).
+    bool is_withheld = false;
 
     core::readiness readiness() const;
     // Whether it is on this node, and its messages outlive the process.
     bool stores_and_is_connected() const {
-      return to && options.qos > 0 && to->status->is_stored() && to->status->online.load();
+      return to && !is_withheld && options.qos > 0 && to->status->is_stored() &&
+             to->status->online.load();
     }
     uint64_t outstanding() const;
     uint64_t hash() const { return client_hash; }

@@ -147,6 +147,7 @@ void deliveries::take(deliver& d, bool ended) {
   if (s.status().is_stored()) [[unlikely]] {
     if (c) t.sent_from = c->output_end();
     s.storage().arrived(s, d, queue);
+    return_to_withheld_groups(s, d.items);
   }
   if (!c) return_late(s, d.items);
   if (in_force.limits.queue_full() == proto::Limits::DROP_OLDEST) [[unlikely]] {

@@ -9,6 +9,7 @@
 
 #include "broker/mqtt/topic.hpp"
 #include "broker/routing/queues/group_backlog.hpp"
+#include "broker/session/connect/withheld.hpp"
 #include "broker/session/disk_queue.hpp"
 #include "broker/session/group_loans.hpp"
 #include "broker/session/observe/events.hpp"
@@ -52,20 +53,34 @@ std::function<void()> take_back_later(session& s, std::vector<core::delivery> me
   };
 }
 
+// By core::share_of.
+std::map<uint32_t, core::filter_parts> withheld_groups(session_base& s) {
+  std::map<uint32_t, core::filter_parts> all;
+  for (const auto& [text, subscription] : s.state().subscriptions())
+    if (const std::string_view shared = withheld_group(text.view()); !shared.empty()) {
+      const core::filter_parts p{core::filter_ptr(shared)};
+      all.emplace(core::share_of(p.group.view(), p.filter.view()), p);
+    }
+  return all;
+}
+
 void return_to_groups(client_host& s, std::vector<core::delivery> messages,
                       const std::vector<core::filter_parts>& shared) {
   return_loans(s, messages);
   if (messages.empty()) return;
   const node_context& n = s.node();
   uint64_t gone = messages.size();
+  const auto withheld = withheld_groups(s);
   for (const auto& g : shared) {
     const uint32_t share = core::share_of(g.group.view(), g.filter.view());
-    const bool everywhere = node_context::in_every_shard(g.filter.view());
+    // The shard of the group's queue is the first to know that no member is left to take them.
+    const bool by_topic =
+        node_context::in_every_shard(g.filter.view()) && !withheld.contains(share);
+    const size_t home = group_name{g.filter, g.group}.home_shard(n);
     std::vector<std::vector<mqtt::message_ptr>> by_shard(n.shards.size());
     for (auto& d : messages)
       if (d.share == share) {
-        by_shard[n.shard_of(everywhere ? d.msg->topic() : g.filter.view())].push_back(
-            std::move(d.msg));
+        by_shard[by_topic ? n.shard_of(d.msg->topic()) : home].push_back(std::move(d.msg));
         d.share = 0;
         --gone;
       }
@@ -159,6 +174,26 @@ void return_late(client_host& s, std::vector<core::delivery>& items) {
                                    std::make_move_iterator(items.end()));
   items.erase(from, items.end());
   return_to_groups(s, std::move(back), s.past().shared(s.state().shared_subscriptions()));
+}
+
+void return_to_withheld_groups(client_host& s, std::vector<core::delivery>& items) {
+  const bool has_left = s.past().groups() > 0;
+  const auto may_return = [has_left](const core::delivery& d) {
+    return d.share != 0 && (has_left || d.kept_offline);
+  };
+  if (!s.node().queues || std::ranges::none_of(items, may_return)) return;
+  for (const auto& [share, parts] : withheld_groups(s)) {
+    // The client may have subscribed again before the session has seen the correction.
+    if (s.state().subscriptions().contains(group_name{parts.filter, parts.group}.text())) continue;
+    const auto stays = [of = share](const core::delivery& d) {
+      return d.share == 0 || core::group_share(d.share) != of;
+    };
+    const auto from = std::stable_partition(items.begin(), items.end(), stays);
+    std::vector<core::delivery> back(std::make_move_iterator(from),
+                                     std::make_move_iterator(items.end()));
+    items.erase(from, items.end());
+    return_to_groups(s, std::move(back), {parts});
+  }
 }
 
 void forget_groups_without_messages(client_host& s) {

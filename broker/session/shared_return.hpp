@@ -33,6 +33,8 @@ void return_past(client_host& s, std::vector<core::delivery>& items);
 // For messages that were on their way when the client went. Those that it can keep stay in `items`,
 // in order. The shards ask for them if another member is connected.
 void return_late(client_host& s, std::vector<core::delivery>& items);
+// For messages that were on their way when their subscription was withheld. The others stay.
+void return_to_withheld_groups(client_host& s, std::vector<core::delivery>& items);
 
 // Of the groups that the session has left, unless more messages may be on their way.
 void forget_groups_without_messages(client_host& s);

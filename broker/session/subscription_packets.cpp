@@ -6,6 +6,7 @@
 
 #include "broker/session/client.hpp"
 #include "broker/session/command_link.hpp"
+#include "broker/session/connect/withheld.hpp"
 #include "broker/session/replies.hpp"
 #include "broker/session/subscriptions.hpp"
 #include "broker/session/topic_rules.hpp"
@@ -77,14 +78,15 @@ bool subscription_packets::on_unsubscribe(client& c, const mqtt::frame& f) {
   for (const auto& asked : u.filters) {
     std::string buffer;
     std::string_view filter = asked;
+    const bool is_valid = change_filter(session.node().in_force(), session.user(), filter, buffer);
+    const bool was_withheld =
+        unsubscribe(session, placeholder_of_group(session, filter), token, a.shards_due);
     // A subscription that is older than the rule that rewrites it has its filter as it was asked
     // for.
-    if (change_filter(session.node().in_force(), session.user(), filter, buffer) &&
-        !session.state().subscriptions().contains(filter))
-      filter = asked;
+    if (is_valid && !session.state().subscriptions().contains(filter)) filter = asked;
     c.route_held_if_matching(filter, false);
     if (c.has_commands()) command_link::of(session)->on_unsubscribe(filter);
-    a.codes.push_back(unsubscribe(session, filter, token, a.shards_due)
+    a.codes.push_back(unsubscribe(session, filter, token, a.shards_due) || was_withheld
                           ? reason::success
                           : reason::no_subscription_existed);
   }

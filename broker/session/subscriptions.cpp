@@ -4,6 +4,7 @@
 
 #include "base/log.hpp"
 #include "broker/session/client_host.hpp"
+#include "broker/session/connect/withheld.hpp"
 #include "broker/session/observe/events.hpp"
 #include "broker/session/shared_return.hpp"
 #include "broker/session/topic_rules.hpp"
@@ -13,6 +14,17 @@ namespace dunlin {
 using mqtt::reason;
 
 namespace {
+
+// A subscription as the shards know it. With PostgreSQL, only the database has withheld members.
+struct shard_filter : core::filter_parts {
+  shard_filter(const session_base& s, const core::filter_ptr& text)
+      : shard_filter(text, s.node().queues ? withheld_group(text.view()) : std::string_view()) {}
+  shard_filter(const core::filter_ptr& text, std::string_view withheld)
+      : filter_parts(withheld.empty() ? text : core::filter_ptr(withheld)),
+        is_withheld(!withheld.empty()) {}
+
+  bool is_withheld;
+};
 
 // Sends it to the shards that the filter stands in, and returns how many these are.
 template <class Message>
@@ -27,14 +39,15 @@ uint32_t send_to_shards(session_base& s, const Message& m, std::string_view filt
 }
 
 // `retained`: with the retained messages of the filter.
-uint32_t join_shards(session_base& s, const core::filter_parts& parts,
+uint32_t join_shards(session_base& s, const core::filter_ptr& text,
                      const core::subscription& wanted, bool retained, reply_to reply,
                      bool has_moved = false) {
+  const shard_filter parts(s, text);
   return send_to_shards(
       s,
       subscribe_to{parts.filter, parts.group, wanted.options, wanted.id, retained,
                    caf::actor_cast<session_actor>(&s), &s.status(), reply, s.past().generation(),
-                   has_moved, s.hook() ? s.hook()->claim_number() : 0},
+                   has_moved, s.hook() ? s.hook()->claim_number() : 0, parts.is_withheld},
       parts.filter.view());
 }
 
@@ -55,7 +68,8 @@ reason subscribe(session_base& s, const mqtt::subscribe_entry& e, uint32_t id, r
   const core::filter_parts parts(text);
   const std::string_view filter = parts.filter.view();
   const proto::Limits& limits = s.node().limits();
-  if (!within_limits(filter, limits)) return reason::topic_filter_invalid;
+  if (!within_limits(filter, limits) || !withheld_group(e.filter).empty())
+    return reason::topic_filter_invalid;
   if (!promised.wildcard_available() && mqtt::has_wildcard(filter))
     return reason::wildcard_subscriptions_not_supported;
   if (!promised.shared_available() && !parts.group.empty())
@@ -82,16 +96,17 @@ uint32_t add_subscription(session_base& s, const core::filter_ptr& text,
   const uint8_t handling = granted.options.retain_handling;
   const bool retained = handling == 0 || (handling == 1 && is_new);
   if (s.storage().subscription_changed(s, text.view(), &granted, retained)) return 0;
-  return join_shards(s, core::filter_parts(text), granted, retained, reply);
+  return join_shards(s, text, granted, retained, reply);
 }
 
 bool unsubscribe(client_host& s, std::string_view filter, reply_to reply, uint32_t& due) {
   const auto it = s.state().subscriptions().find(filter);
   if (it == s.state().subscriptions().end()) return false;
-  const core::filter_parts parts(it->first);
-  due += send_to_shards(s, unsubscribe_from{parts.filter, parts.group, &s.status(), reply},
-                        parts.filter.view());
-  if (!parts.group.empty()) {
+  const shard_filter parts(s, it->first);
+  due += send_to_shards(
+      s, unsubscribe_from{parts.filter, parts.group, &s.status(), reply, parts.is_withheld},
+      parts.filter.view());
+  if (!parts.group.empty() && !parts.is_withheld) {
     remember_group(s, parts);
     return_unsent_loans(s, core::share_of(parts.group.view(), parts.filter.view()));
     return_unsent_shared(s, return_unsent{parts.filter, parts.group});
@@ -123,10 +138,8 @@ void auto_subscribe(session_base& s) {
 
 uint32_t subscribe_again(session_base& s, reply_to reply) {
   uint32_t due = 0;
-  for (const auto& [text, subscription] : s.state().subscriptions()) {
-    const core::filter_parts parts(text);
-    due += join_shards(s, parts, subscription, false, reply, bool(reply));
-  }
+  for (const auto& [text, subscription] : s.state().subscriptions())
+    due += join_shards(s, text, subscription, false, reply, bool(reply));
   return due;
 }
 
@@ -134,7 +147,7 @@ void ask_retained_again(session_base& s) {
   for (const auto& [text, subscription] : s.state().subscriptions()) {
     const core::filter_parts parts(text);
     if (parts.group.empty() && subscription.options.retain_handling != 2)
-      join_shards(s, parts, subscription, true, {});
+      join_shards(s, text, subscription, true, {});
   }
 }
 
@@ -143,16 +156,17 @@ uint32_t subscribe_in_shards(session_base& s, std::string_view filter,
   // A change of permissions may have ended the subscription meanwhile.
   const auto found = s.state().subscriptions().find(filter);
   if (found == s.state().subscriptions().end()) return 0;
-  return join_shards(s, core::filter_parts(found->first), wanted, false, reply);
+  return join_shards(s, found->first, wanted, false, reply);
 }
 
 uint32_t leave_shards(session_base& s, reply_to reply, answers wanted) {
   uint32_t due = 0;
   for (const auto& [filter, subscription] : s.state().subscriptions()) {
-    const core::filter_parts parts(filter);
+    const shard_filter parts(s, filter);
     const reply_to own = wanted == answers::of_shared && parts.group.empty() ? reply_to{} : reply;
     const uint32_t shards = send_to_shards(
-        s, unsubscribe_from{parts.filter, parts.group, &s.status(), own}, parts.filter.view());
+        s, unsubscribe_from{parts.filter, parts.group, &s.status(), own, parts.is_withheld},
+        parts.filter.view());
     if (own) due += shards;
   }
   s.home().count().subscriptions.sub(s.state().subscriptions().size());

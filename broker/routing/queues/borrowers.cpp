@@ -19,6 +19,7 @@ core::shared_text publisher_key(std::string_view client_id) {
 // -- members ------------------------------------------------------------------
 
 void borrowers::join(const group::member& m) {
+  if (m.is_withheld) return;
   borrower& b = all_[m.to->status];
   b.who = m.to->who;
   b.status = m.to->status;

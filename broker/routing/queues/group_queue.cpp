@@ -73,7 +73,7 @@ void group_queue::update_gate(bool is_paced) {
 
 bool group_queue::wants_new_messages(bool gets_them) const {
   const topic_settings& topics = node_.in_force().topics;
-  if (is_declared()) return true;
+  if (is_declared() || is_withheld_) return true;
   if (members_.members() == 0) return false;
   if (topics.queue_of(name_.name.view())) return true;
   return core::keeps_order(topics.strategy_of(name_.name.view())) &&
@@ -168,7 +168,7 @@ void group_queue::run() {
   was_declared_ = is_declared() || (was_declared_ && !is_unused());
   if (status_->is_stored()) status();
   admit(true);
-  const bool has_ended = !was_declared_ && members_.members() == 0;
+  const bool has_ended = !was_declared_ && !is_withheld_ && members_.members() == 0;
   if (has_ended && to_discard_ == 0 && backlog_.waiting().messages > 0)
     log::warn("share_queue_ended",
               {{"share", name_.text()},

@@ -1,11 +1,12 @@
 // The queue of one shared subscription on a single `disk` node. A part of one shard.
 //
 // It gives each member a bounded number of messages (borrowers.hpp), and the rest waits on the disk
-// (group_backlog.hpp). A group has a queue for one of two reasons:
+// (group_backlog.hpp). A group has a queue for one of three reasons:
 //   - It sets a key for one in topics.shared_groups. The shards then route all its QoS 1 and 2
 //     messages to the queue, which they treat as a stored session.
 //   - A member has handed over a backlog that was paged out. New messages still go directly to the
 //     members, unless the strategy keeps the order. The queue ends when it is empty.
+//   - All its members are withheld. It gets the new messages until another member joins.
 #pragma once
 
 #include <deque>
@@ -47,6 +48,7 @@ class group_queue {
   void take(deliver& d);
   void add(std::shared_ptr<backlog_part> part);
   void discard();  // all that waits
+  void set_withheld(bool are_all_members) { is_withheld_ = are_all_members; }
   void resume_pacing() { pacing_.resume(); }
 
   // Serves the members, and tells the store and the gate.
@@ -86,7 +88,8 @@ class group_queue {
   core::amount arrived_;                                         // since the last run()
   std::vector<std::pair<rule_pause, core::amount>> rule_costs_;  // likewise
   bool was_declared_ = false;  // so what waits outlives the members, until the queue is empty
-  uint64_t to_discard_ = 0;    // of the oldest messages
+  bool is_withheld_ = false;
+  uint64_t to_discard_ = 0;  // of the oldest messages
   net::member_timer<&group_queue::on_tick> timer_{*this};
 };
 

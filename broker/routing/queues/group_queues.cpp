@@ -1,5 +1,6 @@
 #include "broker/routing/queues/group_queues.hpp"
 
+#include <algorithm>
 #include <atomic>
 #include <utility>
 
@@ -75,21 +76,28 @@ void group_queues::mark(uint32_t share) {
 
 // -- from the shard -----------------------------------------------------------
 
-void group_queues::join(const group& g, const group::member& m) {
+void group_queues::join(group& g, const group::member& m) {
   if (!node_.queues) return;
+  if (m.is_withheld) return leave(g, m.to->status);
   const group_name name{g.filter, g.name};
   entry* e = node_.in_force().topics.queue_of(g.name.view()) ? open(name) : find(name);
   if (!e) return;
   e->queue->members().join(m);
+  e->queue->set_withheld(false);
   mark(g.share);
   if (has_started_ && !e->gets_messages && e->queue->wants_new_messages(false)) set_route(*e, true);
 }
 
-void group_queues::leave(const group& g, const receiver_status* member) {
-  entry* e = all_.empty() ? nullptr : find({g.filter, g.name});
+void group_queues::leave(group& g, const receiver_status* member) {
+  const auto& left = g.of.members();
+  const bool is_withheld = !left.empty() && std::ranges::all_of(left, &group::member::is_withheld);
+  const group_name name{g.filter, g.name};
+  entry* e = is_withheld ? open(name) : find(name);
   if (!e) return;
   e->queue->members().leave(member);
+  e->queue->set_withheld(is_withheld);
   mark(g.share);
+  if (is_withheld && !e->gets_messages) set_route(*e, true);
 }
 
 // A queue outlives all that the shards send to it.

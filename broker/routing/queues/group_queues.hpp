@@ -26,8 +26,8 @@ class group_queues {
 
   // -- from the shard --
   // Before the member gets its SUBACK, and when it connects or disconnects.
-  void join(const group& g, const group::member& m);
-  void leave(const group& g, const receiver_status* member);
+  void join(group& g, const group::member& m);
+  void leave(group& g, const receiver_status* member);  // after it has left `g`
   void take(deliver& d);
   // At the end of each turn, when the outbox is empty.
   void run_if_due() {

@@ -37,20 +37,52 @@ bool is_automatic(const session_base& s, std::string_view filter) {
 }
 
 enum class revocation_scope : uint8_t {
-  shared_subscriptions,
-  withholding,        // all subscriptions, but their queued messages stay (withheld.hpp)
-  all_subscriptions,  // with their messages
-  ended_login,        // and with those that were withheld before
+  shared_subscriptions,  // which are withheld
+  withholding,           // all subscriptions, but their queued messages stay (withheld.hpp)
+  all_subscriptions,     // with their messages
+  ended_login,           // and with those that were withheld before
 };
+
+bool allows_filter(const session_base& s, const access::rights& r, std::string_view filter) {
+  const auto& roles = s.node().in_force().roles;
+  return r.may_subscribe(filter).allowed && !(roles && roles->keeps_out(r.role(), filter));
+}
+
+// Without the user's grants and denials in the catalog.
+bool role_allows_filter(const session_base& s, const access::role& r, core::topic_user who,
+                        std::string_view filter) {
+  const auto own = std::make_shared<const access::role>(r.without_extension());
+  return allows_filter(s, access::rights(own, who), filter);
+}
+
+// Withholds those of the forbidden subscriptions that may be a mistake. True: a shared one.
+bool withhold_forbidden(client_host& s, const access::role& r, core::topic_user who,
+                        revocation_scope scope, const std::vector<std::string>& forbidden) {
+  const bool withholds = scope == revocation_scope::withholding;
+  const bool keeps_messages = withholds && has_room_to_withhold(s, forbidden.size());
+  const bool keeps_groups = (withholds || scope == revocation_scope::shared_subscriptions) &&
+                            s.state().expiry_s() > 0 && s.storage().has_group_queues();
+  bool has_group = false;
+  for (const std::string_view filter : forbidden) {
+    const bool is_shared = mqtt::parse_shared(filter).has_value();
+    const bool has_queue = s.state().subscriptions().find(filter)->second.options.qos > 0;
+    if (is_shared ? !keeps_groups || !has_queue : !keeps_messages) continue;
+    if (r.is_extended() && role_allows_filter(s, r, who, filter)) continue;  // a denial
+    withhold(s, filter);
+    has_group = has_group || is_shared;
+  }
+  return has_group;
+}
 
 // Finds the subscriptions that the client has no right to, and ends them. Returns the first; empty:
 // there was none.
-std::string end_forbidden(client_host& s, const access::rights& r, revocation_scope scope) {
-  const auto& roles = s.node().in_force().roles;
+std::string end_forbidden(client_host& s, const access::role_ptr& role, core::topic_user who,
+                          revocation_scope scope) {
+  const access::rights r(role, who);
   const auto is_allowed = [&](std::string_view filter) {
     if (scope == revocation_scope::shared_subscriptions && !mqtt::parse_shared(filter)) return true;
     if (scope != revocation_scope::ended_login && withheld_filter::parse(filter)) return true;
-    return r.may_subscribe(filter).allowed && !(roles && roles->keeps_out(r.role(), filter));
+    return allows_filter(s, r, filter);
   };
   std::vector<std::string> forbidden;
   for (const auto& [filter, subscription] : s.state().subscriptions())
@@ -60,12 +92,9 @@ std::string end_forbidden(client_host& s, const access::rights& r, revocation_sc
   uint32_t due = 0;
   const auto shared = s.state().shared_subscriptions();
   s.connects().set_out_of_step();  // first, so that the storage writes it with each removal
-  const bool withholds =
-      scope == revocation_scope::withholding && has_room_to_withhold(s, forbidden.size());
-  for (const auto& filter : forbidden) {
-    if (withholds && !mqtt::parse_shared(filter)) withhold(s, filter);
-    unsubscribe(s, filter, {}, due);
-  }
+  // First, so that the messages in flight stay ahead of the unsent ones.
+  if (withhold_forbidden(s, *role, who, scope, forbidden)) return_all_shared(s, shared);
+  for (const auto& filter : forbidden) unsubscribe(s, filter, {}, due);
   // The client will begin anew, so it never acknowledges what is in flight.
   if (s.state().shared_subscriptions().size() < shared.size()) return_all_shared(s, shared);
   return forbidden.front();
@@ -88,15 +117,12 @@ struct due_filters {
 
 // A grant never restores messages: they may be from a time when it was revoked.
 due_filters find_due_filters(session_base& s, const access::role_ptr& role, core::topic_user who) {
-  const auto allows = [who](const access::role_ptr& r, std::string_view filter) {
-    return !r || !r->enforced() || access::rights(r, who).may_subscribe(filter).allowed;
-  };
+  const bool is_enforced = role && role->enforced();
   due_filters due;
   for (withheld_filter& f : withheld_filters(s)) {
-    const bool is_allowed = allows(role, f.filter);
-    const bool is_by_grant =
-        is_allowed && role && role->is_extended() &&
-        !allows(std::make_shared<const access::role>(role->without_extension()), f.filter);
+    const bool is_allowed = !is_enforced || allows_filter(s, access::rights(role, who), f.filter);
+    const bool is_by_grant = is_allowed && is_enforced && role->is_extended() &&
+                             !role_allows_filter(s, *role, who, f.filter);
     if (is_by_grant || wall_clock_ms() >= f.until_ms)
       due.ended.push_back(std::move(f.placeholder));
     else if (is_allowed)
@@ -214,10 +240,10 @@ void check_offline_will(session_base& s, bool in_catalog) {
 void end_login(client_host& s, const client& c, const access::role_ptr& left, std::string_view why,
                revocation_scope scope = revocation_scope::ended_login) {
   drop_will(s);
-  const bool has_lost = left && left->enforced() &&
-                        !end_forbidden(s, access::rights(left, c.checked_user()), scope).empty();
+  const bool has_lost =
+      left && left->enforced() && !end_forbidden(s, left, c.checked_user(), scope).empty();
   s.disconnect(departure::by_server, reason::not_authorized, why);
-  if (has_lost && scope == revocation_scope::ended_login) purge_queue(s);
+  if (has_lost && scope != revocation_scope::shared_subscriptions) purge_queue(s);
 }
 
 // A user or role that a reload lacks may be back with the next one, so apply_rights() decides about
@@ -239,6 +265,8 @@ void apply_changed_rights(client_host& s, client& c, bool in_catalog) {
   // A reload may have enabled the key. Before the grants are read, so that no change is missed.
   if (is_external && s.node().in_force().external_grants) c.login()->follow_user();
   const catalog::verdict now = check_connection(c, record, in_catalog);
+  if (now.code != reason::success && in_catalog && now.in_catalog)  // changed, but not removed
+    return end_login(s, c, now.role, now.why, revocation_scope::all_subscriptions);
   if (now.code != reason::success)
     return end_login(s, c, now.role, now.why, scope_of_withdrawn_login(s, in_catalog));
   if (c.login() && c.login()->has_former_password())
@@ -254,14 +282,13 @@ void apply_changed_rights(client_host& s, client& c, bool in_catalog) {
   if (before && before->may_use_id(who) && !now.role->may_use_id(who))
     return end_login(s, c, now.role, "its role no longer allows its client ID",
                      scope_of_withdrawn_login(s, in_catalog));
-  const access::rights rights(now.role, who);
-  check_will(s, rights);
+  check_will(s, access::rights(now.role, who));
   login& l = *c.login();
   // Messages may wait for subscriptions that the client has ended itself.
   if (s.status().is_stored() || s.state().to_client.queued_messages() > 0) l.check_deliveries();
   update_will_tokens(s, l);
   const std::string lost =
-      end_forbidden(s, rights, scope_of_lost_permission(s, *now.role, in_catalog));
+      end_forbidden(s, now.role, who, scope_of_lost_permission(s, *now.role, in_catalog));
   if (lost.empty()) return;
   s.disconnect(departure::by_server, reason::not_authorized,
                "it may not subscribe to " + lost + " any more");
@@ -278,19 +305,16 @@ void apply_rights(client_host& s, const connect_request& r) {
   if (!due.empty()) s.connects().set_out_of_step();  // so that the client subscribes again
   uint32_t replies = 0;
   for (const std::string& placeholder : due.ended) unsubscribe(s, placeholder, {}, replies);
-  if (is_enforced) {
-    const bool in_catalog = r.entry && s.node().login_changes.is_later_than_all(r.user_name);
-    end_forbidden(s, access::rights(r.role, who), scope_of_lost_permission(s, *r.role, in_catalog));
-  }
+  // Nothing says which change has forbidden a subscription while the client was offline.
+  if (is_enforced) end_forbidden(s, r.role, who, scope_of_lost_permission(s, *r.role, false));
   if (s.connects().out_of_step()) drop_unwanted(s);
 }
 
 void begin_withholding(client_host& s, const client& c) {
   login* l = c.login();
-  uint32_t replies = 0;
   for (const auto& placeholder :
        find_due_filters(s, l ? l->role() : nullptr, c.checked_user()).restored)
-    unsubscribe(s, placeholder, {}, replies);
+    restore_withheld(s, placeholder);
   if (l) l->set_withheld(withheld_messages::begin(s));
 }
 

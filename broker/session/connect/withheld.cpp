@@ -32,6 +32,19 @@ std::optional<withheld_filter> withheld_filter::parse(std::string_view subscript
   return withheld_filter{std::string(subscription), std::string(rest.substr(slash + 1)), until_ms};
 }
 
+std::string_view withheld_group(std::string_view subscription) {
+  const auto f = withheld_filter::parse(subscription);
+  if (!f || !mqtt::parse_shared(f->filter)) return {};
+  return subscription.substr(subscription.size() - f->filter.size());
+}
+
+std::string placeholder_of_group(session_base& s, std::string_view filter) {
+  if (!mqtt::parse_shared(filter)) return {};
+  for (const auto& [text, subscription] : s.state().subscriptions())
+    if (withheld_group(text.view()) == filter) return std::string(text.view());
+  return {};
+}
+
 bool has_room_to_withhold(session_base& s, size_t lost_subscriptions) {
   const core::amount length = queue_length(s);
   if (length.messages == 0 && s.state().to_client.in_flight() == 0) return false;
@@ -44,10 +57,22 @@ void withhold(session_base& s, std::string_view filter) {
                                   std::to_string(wall_clock_ms() + withheld_ms) + '/' +
                                   std::string(filter);
   if (placeholder.size() > UINT16_MAX) return;  // no storage takes it
-  add_subscription(s, core::filter_ptr(placeholder), {{.retain_handling = 2}, 0}, {});
+  core::subscription kept;
+  if (mqtt::parse_shared(filter)) kept = s.state().subscriptions().find(filter)->second;
+  kept.options.retain_handling = 2;
+  add_subscription(s, core::filter_ptr(placeholder), kept, {});
   log::warn(
       "messages_withheld",
       {{"client_id", s.client_id()}, {"filter", filter}, {"queued", queue_length(s).messages}});
+}
+
+void restore_withheld(client_host& s, std::string_view placeholder) {
+  if (const std::string_view shared = withheld_group(placeholder); !shared.empty()) {
+    const core::subscription kept = s.state().subscriptions().find(placeholder)->second;
+    add_subscription(s, core::filter_ptr(shared), kept, {});
+  }
+  uint32_t replies = 0;
+  unsubscribe(s, placeholder, {}, replies);
 }
 
 std::vector<withheld_filter> withheld_filters(session_base& s) {
@@ -68,8 +93,13 @@ int64_t withheld_messages::until_ms() const {
 }
 
 void withheld_messages::take(const core::delivery& d) {
-  const auto matches = [&d](const auto& f) { return mqtt::matches(f.filter, d.msg->topic()); };
-  if (d.qos == 0 || d.share != 0 || std::ranges::none_of(filters_, matches)) return;
+  // Of a group's messages, those stay with the member that were in flight at QoS 2.
+  const auto matches = [&d](const withheld_filter& f) {
+    if (const auto shared = mqtt::parse_shared(f.filter))
+      return mqtt::matches(shared->filter, d.msg->topic());
+    return d.share == 0 && mqtt::matches(f.filter, d.msg->topic());
+  };
+  if (d.qos == 0 || std::ranges::none_of(filters_, matches)) return;
   core::delivery copy{
       .msg = d.msg, .subscription_ids = d.subscription_ids, .qos = d.qos, .retain = d.retain};
   if (session_.status().is_stored() && session_.storage().set_aside(session_, copy)) return;

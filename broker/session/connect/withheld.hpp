@@ -5,6 +5,9 @@
 // and every storage keeps it like any subscription. The messages stay in the session's queue. While
 // the client is connected, the storage sets them aside to let other messages pass. They return to
 // the queue when the connection ends.
+//
+// The placeholder of a shared subscription has its options, and stays in the group as a member that
+// gets nothing. So the group lasts, and its messages wait in the group's queue.
 #pragma once
 
 #include <cstdint>
@@ -28,10 +31,17 @@ struct withheld_filter {
   static std::optional<withheld_filter> parse(std::string_view subscription);
 };
 
+// "$share/name/filter" if this is the placeholder of a shared subscription; else empty.
+std::string_view withheld_group(std::string_view subscription);
+// The opposite. Empty: the session has no such placeholder.
+std::string placeholder_of_group(session_base& s, std::string_view filter);
+
 // False: the queue is empty, or withheld messages could keep others out of it.
 bool has_room_to_withhold(session_base& s, size_t lost_subscriptions);
 // Adds the placeholder. The caller then ends the subscription.
 void withhold(session_base& s, std::string_view filter);
+// Removes the placeholder. A shared subscription takes its place again.
+void restore_withheld(client_host& s, std::string_view placeholder);
 std::vector<withheld_filter> withheld_filters(session_base& s);
 
 // A part of one connection's login.

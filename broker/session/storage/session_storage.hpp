@@ -28,6 +28,8 @@ class session_storage {
 
   virtual ~session_storage() = default;
   virtual bool is_durable() const { return false; }
+  // Whether a group can keep messages that none of its members holds.
+  virtual bool has_group_queues() const { return false; }
 
   // -- the state of any session --
   // The client has connected or disconnected. A session with an expiry becomes a stored one.

@@ -440,6 +440,47 @@ def test_a_grant_does_not_bring_back_withheld_messages(deploy):
     assert received(c, Wire.open(node.port, "p", 5), "room") == []
 
 
+@pytest.mark.parametrize("change", ["offline", "connected"])
+def test_a_change_of_the_user_deletes_no_withheld_message(deploy, change):
+    node = with_admin(deploy, permissions("#", users=["u2"]))
+    assert node.api.call("POST", "/api/v1/users", CATALOG_USER)[0] < 300
+    c, p = phone(node), Wire.open(node.port, "p", 5)
+    c.subscribe("kept", 1)
+    c.subscribe("room", 1)
+    c.go_offline()
+    sent = list(numbered("room", 5))
+    burst(p, sent)
+    permit(node, permissions("kept", users=["u2"]))
+    if change == "connected":
+        c = phone(node)
+        assert received(c, p, "kept") == []
+    for secret in ("another", "pw"):
+        assert node.api.call("POST", "/api/v1/users", CATALOG_USER | {"secret": secret})[0] < 300
+    c = phone(node)
+    assert received(c, p, "kept") == []
+    c.go_offline()
+    permit(node, permissions("#", users=["u2"]))
+    assert received(phone(node), p, "kept") == sent
+
+
+def test_lifting_a_denial_brings_back_no_message(deploy):
+    node = with_admin(deploy, permissions("#", users=["u2"]))
+    assert node.api.call("POST", "/api/v1/users", CATALOG_USER)[0] < 300
+    c, p = phone(node), Wire.open(node.port, "p", 5)
+    c.subscribe("kept", 1)
+    c.subscribe("room", 1)
+    c.go_offline()
+    denial = {"filter": "room", "deny": "all"}
+    assert node.api.call("POST", "/api/v1/users/u1/grants", denial)[0] < 300
+    p.publish_acked("room", "private")
+    permit(node, permissions("#", users=["u2", "u3"]))  # a later reload is not the cause
+    c = phone(node)
+    assert received(c, p, "kept") == []
+    c.go_offline()
+    assert node.api.call("DELETE", "/api/v1/users/u1/grants?filter=room&deny=true")[0] < 300
+    assert received(phone(node), p, "kept") == []
+
+
 def test_a_crash_before_the_release_keeps_session_present_0(database, make_node):
     node = make_node(database.config() | {"access": permissions("#")})
     c = phone(node)

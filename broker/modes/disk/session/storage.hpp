@@ -29,6 +29,7 @@ class disk_storage final : public session_storage {
   void note_length(session_base& s);
 
   bool is_durable() const override { return true; }
+  bool has_group_queues() const override { return node_.queues != nullptr; }
   void head_changed(session_base& s) override;
   bool subscription_changed(session_base& s, std::string_view filter,
                             const core::subscription* wanted, bool with_retained) override;

@@ -16,6 +16,7 @@
 #include "broker/mqtt/topic.hpp"
 #include "broker/routing/shard.hpp"
 #include "broker/routing/store/records.hpp"
+#include "broker/session/connect/withheld.hpp"
 #include "broker/session/disk_queue.hpp"
 #include "broker/session/ownership/registry.hpp"
 #include "broker/session/shared_return.hpp"
@@ -205,10 +206,13 @@ void restore_sessions(node_context& n, const std::function<void()>& done) {
   const auto all = std::make_shared<restorer::common>();
   all->sessions = n.disk->load();
   for (const store::stored_session& s : all->sessions)
-    for (const auto& [text, subscription] : s.subscriptions)
+    for (const auto& [stored, subscription] : s.subscriptions) {
+      const std::string_view withheld = withheld_group(stored);
+      const std::string_view text = withheld.empty() ? std::string_view(stored) : withheld;
       if (const auto shared = mqtt::parse_shared(text))
         all->groups.try_emplace(core::share_of(shared->group, shared->filter),
                                 core::filter_ptr(text));
+    }
   if (!n.clustered) restore_group_queues(n, all->sessions);
   all->messages = std::exchange(n.disk->kept().waiting, {});
   all->memory.emplace(all->sessions.size() * session_bytes + all->messages.size() * message_bytes);

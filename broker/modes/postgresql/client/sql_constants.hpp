@@ -21,7 +21,7 @@ inline constexpr std::pair<std::string_view, int32_t> sql_constants[] = {
     {"option_group", 256},     {"option_member", 512},
     {"option_revoked", -2},    {"flag_awaits_purge", 64},
     {"batch_sessions_min", 8}, {"outcome_deferred", 6},
-    {"outcome_foreign", 7},
+    {"outcome_foreign", 7},    {"option_withheld", 1024},
 };
 
 // An unknown name does not compile.

@@ -77,6 +77,7 @@ class inbox_storage final : public session_storage {
   explicit inbox_storage(const service& shared) : shared_(shared) {}
 
   bool is_durable() const override { return true; }
+  bool has_group_queues() const override { return true; }
   void head_changed(session_base& s) override { session_link::of(s)->connected(); }
 
   bool admits(session_base& s, std::string_view filter, const core::subscription& wanted) override {

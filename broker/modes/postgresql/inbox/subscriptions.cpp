@@ -5,6 +5,7 @@
 
 #include "base/log.hpp"
 #include "broker/mqtt/topic.hpp"
+#include "broker/session/connect/withheld.hpp"
 
 namespace dunlin::inbox {
 
@@ -12,6 +13,7 @@ bool needs_route(std::string_view filter, const core::subscription& s, bool stor
                  const topic_settings& topics) {
   if (const auto shared = mqtt::parse_shared(filter))
     return s.options.qos > 0 && (stored || topics.queue_of(shared->group));
+  if (!withheld_group(filter).empty()) return false;
   return stored && (s.options.qos > 0 || s.id != 0 || s.options.retain_as_published);
 }
 

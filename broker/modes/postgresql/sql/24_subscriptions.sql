@@ -18,6 +18,9 @@ END $$;
 
 -- Negative options remove a subscription. `group_keys` has the key of a group's filter, and NULL for
 -- other subscriptions. `routes` has NULL for those that need none. Returns the version of the routes.
+--
+-- A member with option_withheld() only keeps its group (broker/session/connect/withheld.hpp). Its
+-- placeholder and its subscription replace each other in one row.
 CREATE FUNCTION subscribe(n int, keys uuid[], sessions uuid[], queues bigint[], option_sets int[],
                           identifiers int[], filters bytea[], group_keys uuid[], routes uuid[],
                           patterns bytea[], shapes bytea[], unsent_froms bigint[]) RETURNS bytea
@@ -42,7 +45,8 @@ BEGIN
         routes[at] AS route, unsent_froms[at] AS unsent_from
       FROM unnest(others) at LOOP
     IF c.options < 0 THEN
-      DELETE FROM subscription WHERE key = c.key AND session = c.session;
+      DELETE FROM subscription WHERE key = c.key AND session = c.session
+        AND (c.group_key IS NULL OR filter = c.filter);
       IF c.options = option_revoked() THEN
         UPDATE session SET flags = flags | flag_out_of_step() | flag_awaits_purge()
           WHERE id = c.session AND flags <> flags | flag_out_of_step() | flag_awaits_purge();
@@ -53,7 +57,7 @@ BEGIN
       END IF;
       CONTINUE;
     END IF;
-    IF c.group_key IS NOT NULL THEN
+    IF c.group_key IS NOT NULL AND c.options & option_withheld() = 0 THEN
       INSERT INTO session(id, queue, stored, next, acked, sent)
         SELECT c.key, nextval('claim_number'), true, p, p, p FROM first_group_position() p
         ON CONFLICT (id) DO UPDATE SET stored = true RETURNING queue INTO group_queue;
@@ -66,8 +70,9 @@ BEGIN
     INSERT INTO subscription AS b
       VALUES (c.key, c.session, c.queue, c.options, c.identifier, c.filter, c.route)
       ON CONFLICT (key, session)
-      DO UPDATE SET options = c.options, identifier = c.identifier, route = c.route
-      WHERE (b.options, b.identifier, b.route) IS DISTINCT FROM (c.options, c.identifier, c.route);
+      DO UPDATE SET options = c.options, identifier = c.identifier, route = c.route, filter = c.filter
+      WHERE (b.options, b.identifier, b.route, b.filter)
+        IS DISTINCT FROM (c.options, c.identifier, c.route, c.filter);
   END LOOP;
   IF NOT array_remove(routes, NULL) <@ ARRAY(SELECT key FROM route WHERE key = ANY(routes)) THEN
     UPDATE routes_version SET version = version + 1 RETURNING version INTO v;

@@ -75,7 +75,8 @@ DECLARE
   s session := before; k chunk; runs chunk[]; run chunk; filters text[]; lost bigint := 0;
 BEGIN
   IF EXISTS (SELECT FROM failed_session WHERE id = s.id) THEN RETURN s; END IF;
-  filters := ARRAY(SELECT regexp_replace(encode(b.filter, 'escape'), '^[$](share|withheld)/[^/]+/', '')
+  filters := ARRAY(SELECT regexp_replace(encode(b.filter, 'escape'),
+                                         '^([$]withheld/[^/]+/)?([$]share/[^/]+/)?', '')
                    FROM subscription b WHERE b.queue = s.queue)
     || ('+/p2p/' || encode(s.client_id, 'escape'));
   FOR k IN SELECT * FROM chunk c WHERE c.queue = s.queue AND c.last > s.acked ORDER BY c.last LOOP

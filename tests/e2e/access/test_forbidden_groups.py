@@ -1,0 +1,206 @@
+"""A reload forbids a shared subscription that is not declared."""
+
+import json
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
+
+import pytest
+
+from kit.bursts import before_end, burst, numbered, take_from_all
+from kit.node import await_equal
+from kit.cluster import Node
+from kit.deployment import Deployment
+from kit.operator import reload, rewrite
+from kit.wire import Wire
+
+pytestmark = pytest.mark.dunlin
+GROUP = "$share/g/jobs/#"
+
+
+def permissions(of_worker: str | None = "jobs/#") -> dict[str, Any]:
+    """None: the user `worker` is missing."""
+    topics = {"worker": of_worker or "jobs/#", "other": "jobs/#", "anonymous": "#"}
+    names = ["worker", "other"] if of_worker else ["other"]
+    return {
+        "anonymous": True,
+        "users": [{"name": name, "password": "pw", "role": name} for name in names],
+        "roles": [
+            {"name": name, "client_id": "any", "topics": [{"filter": own}, {"filter": "news"}]}
+            for name, own in topics.items()
+        ],
+    }
+
+
+def start(deploy: Deployment, **topics: str) -> tuple[Node, Wire]:
+    node = deploy.single({"access": permissions(), "topics": topics, "node": {"reactors": 4}})
+    return node, Wire.open(node.port, "p", 5)
+
+
+def permit(node: Node, access: dict[str, Any]) -> None:
+    rewrite(node, access=access)
+    assert reload(node)[0] == 200
+
+
+def connect(node: Node, client_id: str, user: str = "worker", expiry: int = 600) -> Wire:
+    props = {"session_expiry": expiry, "receive_maximum": 20}
+    return Wire.open(node.port, client_id, 5, clean=False, props=props, user=user, password="pw")
+
+
+def join(node: Node, client_id: str, user: str = "worker", qos: int = 1, **more: int) -> Wire:
+    c = connect(node, client_id, user, **more)
+    assert c.subscribe(GROUP, qos) == qos
+    assert c.subscribe("news", 1) == 1
+    return c
+
+
+def jobs(numbers: range) -> list[tuple[str, str]]:
+    """On topics of all shards."""
+    return [(f"jobs/{n % 16}", str(n)) for n in numbers]
+
+
+def numbers_of(members: list[Wire], count: int) -> list[int]:
+    return sorted(int(m.payload) for got in take_from_all(members, count) for m in got)
+
+
+def expect_no_job(c: Wire, publisher: Wire) -> None:
+    publisher.publish_acked("news", "end")
+    assert before_end(c) == []
+
+
+def groups(node: Node) -> list[int]:
+    """The backlog of each group."""
+    shares = json.loads(node.api.get("/api/v1/shares")[1]).get("shares", [])
+    return [int(s.get("queuedMessages", 0)) for s in shares]
+
+
+@pytest.mark.parametrize("ending", ["none", "kill9", "stop"])
+@pytest.mark.parametrize("is_offline", [False, True], ids=["connected", "offline"])
+def test_the_backlog_outlasts_a_typing_error(
+    deploy: Deployment, is_offline: bool, ending: str
+) -> None:
+    node, p = start(deploy)
+    members = [join(node, name) for name in ("a", "b")]
+    if is_offline:
+        for c in members:
+            c.go_offline()
+    burst(p, jobs(range(1500)))  # more than a node on disk keeps in memory
+    permit(node, permissions("job/#"))
+    if not is_offline:
+        assert [c.expect_closed()[-1].reason for c in members] == [0x87, 0x87]
+    members = [connect(node, name) for name in ("a", "b")]
+    for c in members:
+        assert not c.connack.session_present
+        assert c.subscribe(GROUP, 1) == 0x87
+    burst(p, jobs(range(1500, 1600)))
+    p.publish_acked("news", "end")
+    assert [before_end(c) for c in members] == [[], []]
+    await_equal(lambda: groups(node), [1600])
+
+    if ending != "none":
+        getattr(node, ending)()
+        p = Wire.open(node.start().port, "p", 5)
+    burst(p, jobs(range(1600, 1700)))
+    permit(node, permissions())
+    if ending == "none":
+        assert [c.expect_closed()[-1].reason for c in members] == [0x98, 0x98]
+    members = [connect(node, name) for name in ("a", "b")]
+    got = []
+    while len(got) < 1700:
+        taken = take_from_all(members, 1)
+        got += [int(m.payload) for own in taken for m in own if m.topic != "news"]
+    assert sorted(got) == list(range(1700))
+
+
+@pytest.mark.parametrize("mistake", ["job/#", None], ids=["filter", "user"])
+@pytest.mark.parametrize("qos", [1, 2])
+def test_a_single_member_keeps_what_was_in_flight(
+    deploy: Deployment, qos: int, mistake: str | None
+) -> None:
+    node, p = start(deploy, shared_strategy="sticky")
+    c = join(node, "a", qos=qos)
+    for topic, payload in numbered("jobs/1", 30):
+        p.publish_acked(topic, payload, qos)
+    for _ in range(20):
+        c.expect("publish")  # never acknowledged
+    permit(node, permissions(mistake))
+    assert c.expect_closed()[-1].reason == 0x87
+    if mistake:
+        c = connect(node, "a")
+        expect_no_job(c, p)
+        c.go_offline()
+    permit(node, permissions())
+    c = connect(node, "a")
+    assert not c.connack.session_present
+    assert [int(c.take().payload) for _ in range(30)] == list(range(30))
+
+
+def test_messages_that_arrive_during_the_reload_are_kept(deploy: Deployment) -> None:
+    node, p = start(deploy)
+    members = [join(node, name) for name in ("a", "b")]
+    with ThreadPoolExecutor(1) as pool:
+        sending = pool.submit(burst, p, jobs(range(4000)))
+        members[0].expect("publish")
+        permit(node, permissions("job/#"))
+        sending.result()
+    for c in members:
+        c.expect_closed()
+    permit(node, permissions())
+    assert numbers_of([connect(node, name) for name in ("a", "b")], 4000) == list(range(4000))
+
+
+@pytest.mark.parametrize("strategy", ["round_robin", "hash_topic", "sticky"])
+def test_the_other_members_get_everything(deploy: Deployment, strategy: str) -> None:
+    node, p = start(deploy, shared_strategy=strategy)
+    c = join(node, "a")
+    burst(p, jobs(range(100)))
+    permit(node, permissions("job/#"))
+    c.expect_closed()
+    c = connect(node, "a")
+    other = join(node, "b", "other", expiry=0)
+    burst(p, jobs(range(100, 200)))
+    assert numbers_of([other], 200) == list(range(200))
+    other.ping()
+    other.go_offline()
+    burst(p, jobs(range(200, 300)))
+    other = connect(node, "b", "other")
+    assert other.subscribe(GROUP, 1) == 1
+    assert numbers_of([other], 100) == list(range(200, 300))
+    expect_no_job(c, p)
+
+
+@pytest.mark.parametrize("how", ["unsubscribe", "clean_start", "expiry", "remove"])
+def test_a_forbidden_group_ends_with_its_members(deploy: Deployment, how: str) -> None:
+    node, p = start(deploy)
+    c = join(node, "a")
+    burst(p, jobs(range(100)))
+    permit(node, permissions("job/#"))
+    c.expect_closed()
+    c = connect(node, "a")
+    await_equal(lambda: groups(node), [100])
+    if how == "unsubscribe":
+        c.unsubscribe(GROUP)
+    elif how == "clean_start":
+        Wire.open(node.port, "a", 5, user="worker", password="pw")
+    elif how == "expiry":
+        c.go_offline({"session_expiry": 1})
+    else:
+        c.go_offline()
+        path = "/api/v1/shares/g?filter=jobs/%23"
+        await_equal(lambda: node.api.call("DELETE", path)[0], 200)
+    await_equal(lambda: groups(node), [])
+    if how != "remove":
+        node.await_log("share_queue_ended")
+
+
+def test_purge_on_reload_ends_the_group(deploy: Deployment) -> None:
+    node, p = start(deploy)
+    c = join(node, "a")
+    burst(p, jobs(range(100)))
+    permit(node, permissions("job/#") | {"purge_on_reload": True})
+    c.expect_closed()
+    await_equal(lambda: groups(node), [])
+
+
+def test_a_client_cannot_make_itself_a_withheld_member(deploy: Deployment) -> None:
+    c = Wire.open(deploy.single({}).port, "a", 5, props={"session_expiry": 600})
+    assert c.subscribe(f"$withheld/9999999999999/{GROUP}", 1) == 0x8F
