@@ -25,7 +25,9 @@ absl::StatusOr<size_t> read_catalog_list(const catalog::store& items, const list
                                          const list_visitor& visit) {
   constexpr size_t groups_per_read = 64;
   const std::string wanted = q.kind + q.prefix;
-  const std::string_view list = catalog::list_of(wanted);  // "a@@@" also has "a@@@b@@@"
+  // "a@@@" also has "a@@@b@@@".
+  const std::string list =
+      q.user.empty() ? std::string(catalog::list_of(wanted)) : catalog::list_of_user(q.user);
   std::string first =
       q.from.starts_with(q.kind) ? q.from.substr(q.kind.size(), catalog::group_digits) : "";
   size_t passed = 0;

@@ -11,6 +11,7 @@ struct list_query {
   std::string prefix = {};  // of the name; that of devices ends with "@@@"
   std::string from = {};    // a catalog::place_of()
   size_t skip = 0;
+  std::string user = {};  // a hint for "client/": the items of other users may be omitted
 };
 using list_visitor = std::function<bool(const catalog::Item&)>;  // false: the page is full
 

@@ -191,8 +191,9 @@ struct listing : std::enable_shared_from_this<listing<Answer>> {
                            if (!body.empty() && !is_operators(u)) self->take(of_client, u);
                            self->go_on(of_client);
                          });
+    if (!of_client && !only_client.empty()) return go_on(of_client);  // users have no client ID
     x->read_list(
-        {.kind = kind_of(of_client), .from = from},
+        {.kind = kind_of(of_client), .from = from, .user = only_user},
         [self, of_client](const catalog::Item& item) {
           User u = item.user();
           u.clear_secret();

@@ -71,7 +71,7 @@ class store {
   virtual absl::StatusOr<std::vector<std::string>> keys(std::string_view within,
                                                         std::string_view from,
                                                         size_t most) const = 0;
-  // The first `most` groups that have items of a list_of(), from the group `from` on.
+  // The first `most` groups that have items of a list, from the group `from` on.
   virtual absl::StatusOr<group_counts> counts(std::string_view list, std::string_view from,
                                               size_t most) const = 0;
 
@@ -106,6 +106,8 @@ std::string place_of(std::string_view key);
 // The list of Alibaba Cloud's OpenAPI that has the item: "user/", "client/" or "device/GID_a@@@".
 // Empty: none.
 std::string_view list_of(std::string_view key);
+// The items of "client/" with this user name are in this list, too.
+std::string list_of_user(std::string_view name);
 // An administrator has made this user, so it is in no such list.
 inline bool is_operators(const User& u) { return !u.name().empty() && u.sign_mode().empty(); }
 

@@ -4,6 +4,8 @@
 #include <cstdlib>
 #include <memory>
 
+#include "base/stable_hash.hpp"
+
 namespace dunlin::catalog {
 namespace {
 
@@ -34,19 +36,31 @@ std::string_view list_of(std::string_view key) {
   return key.substr(0, at + separator.size());
 }
 
+std::string list_of_user(std::string_view name) {
+  return "named/" + std::to_string(stable_hash(name)) + '/';
+}
+
 void item_index::changes::replace(const Item& before, const Item& after) {
-  const std::string& key = after.key();
-  if (has_content(before) != has_content(after)) names_[key] = has_content(after);
+  if (has_content(before) != has_content(after)) names_[after.key()] = has_content(after);
+  count(before, -1);
+  count(after, 1);
+}
+
+void item_index::changes::count(const Item& item, int64_t change) {
+  const std::string& key = item.key();
   const std::string_view list = list_of(key);
-  if (list.empty() || is_in_list(before) == is_in_list(after)) return;
+  if (list.empty() || !is_in_list(item)) return;
   const std::string group = place_of(key).substr(key.find('/') + 1, group_digits);
-  counts_[index_key(count_prefix, list) + group] += is_in_list(after) ? 1 : -1;
+  counts_[index_key(count_prefix, list) + group] += change;
+  if (list == "client/" && !item.user().name().empty())
+    counts_[index_key(count_prefix, list_of_user(item.user().name())) + group] += change;
 }
 
 absl::Status item_index::apply(const changes& c, rocksdb::WriteBatch& b) const {
   for (const auto& [key, exists] : c.names_)
     exists ? b.Put(index_key(name_prefix, key), "") : b.Delete(index_key(name_prefix, key));
   for (const auto& [key, change] : c.counts_) {
+    if (change == 0) continue;
     std::string stored;
     const auto s = db_->Get({}, key, &stored);
     if (!s.ok() && !s.IsNotFound()) return db_.error("cannot be read", s);

@@ -1,7 +1,7 @@
 // What lets the catalog read a page without the items before it. It is derived from the items, and
 // written with them, into the default column family:
 //
-//   count/LIST GROUP   how many items of a list (catalog::list_of) the group has, if any
+//   count/LIST GROUP   how many items of a list (see catalog.hpp) the group has, if any
 //   name/KEY           for each item that is not removed
 #pragma once
 
@@ -21,6 +21,8 @@ class item_index {
 
    private:
     friend item_index;
+    void count(const Item& item, int64_t change);
+
     std::map<std::string, bool> names_;  // false: it is removed
     std::map<std::string, int64_t> counts_;
   };

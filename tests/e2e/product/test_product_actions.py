@@ -249,6 +249,19 @@ def test_changes_at_the_same_time_all_stay_and_lists_have_pages(node):
     assert len(set().union(*pages)) == 7
 
 
+def test_identities_are_found_by_user_name_and_by_client_id(node):
+    def find(**query):
+        results = act(node, "query_custom_auth_identity", size=9, **query).data.results
+        return sorted((one.username, one.client_id) for one in results)
+
+    add_identity(node, "ann")
+    for user, client_id in [("ann", "c1"), ("ann", "c2"), ("bob", "c3"), ("bob", "c2")]:
+        add_identity(node, user, client_id=client_id)
+    assert find(username="ann") == [("ann", ""), ("ann", "c1")]
+    assert find(username="bob") == [("bob", "c2"), ("bob", "c3")]
+    assert find(client_id="c2") == [("bob", "c2")]
+
+
 def test_an_identity_reads_over_amqp_while_it_has_the_right(node):
     add_identity(node, "reader")
     permit(node, "reader", "home/#")

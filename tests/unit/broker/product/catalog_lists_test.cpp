@@ -131,6 +131,19 @@ TEST_F(CatalogLists, OnlyGroupsWithCustomIdentitiesAreRead) {
   EXPECT_LT(items_.items_read, 40);
 }
 
+TEST_F(CatalogLists, OnlyGroupsWithIdentitiesOfTheUserAreRead) {
+  const key_list all = add("client/c", 3000, "origin");
+  Item renamed;
+  renamed.set_key(all[7]);
+  renamed.mutable_user()->set_name("ann");
+  renamed.mutable_user()->set_sign_mode("origin");
+  put({renamed});
+  EXPECT_EQ(std::ranges::count(page({.kind = "client/", .user = "ann"}, 100), all[7]), 1);
+  EXPECT_LT(items_.items_read, 20);
+  EXPECT_EQ(page({.kind = "client/", .user = all[7]}), key_list{}) << "its former user";
+  EXPECT_EQ(page({.kind = "client/", .skip = 2999}), key_list{all.back()});
+}
+
 TEST_F(CatalogLists, AGroupIdMayContainTheSeparator) {
   add("device/a@@@", 300);
   const key_list inner = add("device/a@@@b@@@", 30);
