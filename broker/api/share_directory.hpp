@@ -15,7 +15,8 @@ struct share_query {
   size_t most = 1000;
   bool with_members = false;
 };
-inline constexpr int share_members_max = 1000;  // in a response, for each filter
+inline constexpr size_t short_share_page = 128;  // with which a scrape begins
+inline constexpr int share_members_max = 1000;   // in a response, for each filter
 
 // Pages are sorted by this text.
 inline std::string share_place(const Share& s) { return s.name() + '/' + s.filter(); }

@@ -12,6 +12,7 @@ namespace dunlin::api {
 namespace {
 
 constexpr size_t unlisted_shares_max = 100;
+constexpr size_t cheap_reads_by_name = 8;  // more cost as much as a long page
 constexpr std::chrono::seconds share_scrape_timeout{2};
 
 using shares_by_name = std::map<std::string, std::vector<Share>>;
@@ -45,7 +46,8 @@ std::string render_shares(const shares_by_name& all) {
   return w.take();
 }
 
-// The first page usually has all groups. Otherwise the listed ones that it lacks are read by name.
+// A short page usually has all groups that are shown, and otherwise a long one. The listed groups
+// that it lacks are read by name.
 struct share_scrape : std::enable_shared_from_this<share_scrape> {
   void read(const share_query& q) {
     find_shares(p, q, share_scope::scrape,
@@ -61,7 +63,8 @@ struct share_scrape : std::enable_shared_from_this<share_scrape> {
     const std::lock_guard lock(mutex);
     if (!done) return std::nullopt;
     if (q.name.empty()) {
-      take_first(page);
+      const bool is_enough = take_first(page);
+      if (!is_enough && q.most == short_share_page) return share_query{};
     } else {
       partial.insert(partial.end(), page.shares().begin(), page.shares().end());
       if (!page.next().empty()) return share_query{.name = q.name, .after = page.next()};
@@ -73,7 +76,9 @@ struct share_scrape : std::enable_shared_from_this<share_scrape> {
     return next;
   }
 
-  void take_first(const Shares& page) {
+  bool take_first(const Shares& page) {
+    found.clear();
+    unread.clear();
     // The page may end within its last group.
     const std::string end = page.next().substr(0, page.next().find('/') + 1);
     const auto is_whole = [&](const std::string& name) { return end.empty() || name + '/' < end; };
@@ -88,6 +93,7 @@ struct share_scrape : std::enable_shared_from_this<share_scrape> {
     for (const Share& s : page.shares())
       if (is_whole(s.name()) && (found.size() < most || found.contains(s.name())))
         found[s.name()].push_back(s);
+    return end.empty() || (found.size() == most && unread.size() <= cheap_reads_by_name);
   }
 
   // Only the first call has an effect.
@@ -116,7 +122,7 @@ void share_metrics(const std::shared_ptr<const node_provider>& p,
   scrape->p = p;
   scrape->done = done;
   p->after(share_scrape_timeout, [scrape] { scrape->finish(); });
-  scrape->read({});
+  scrape->read({.most = short_share_page});
 }
 
 }  // namespace dunlin::api

@@ -84,6 +84,11 @@ def test_drops_count_for_the_group(deploy):
     await_equal(dropped, 6)
 
 
+def connected_members(node):
+    found = node.api.metrics().items()
+    return {at[0][1]: n for (name, at), n in found if name == "dunlin_share_connected_members"}
+
+
 def test_lists_have_pages_and_metrics_have_a_bound(deploy):
     listed = [{"group": name} for name in ("zz", "unused")]
     near, far = deploy.pair({"topics": {"shared_groups": listed}})
@@ -96,12 +101,16 @@ def test_lists_have_pages_and_metrics_have_a_bound(deploy):
         places
     )
     assert len(shares(near, "show", "h", "--max", "7")) == 7
+    expected = {f"g{n:03}": 1 for n in range(100)} | {"zz": 1, "unused": 0}
+    await_equal(lambda: connected_members(near), expected)
 
-    def connected():
-        found = near.api.metrics().items()
-        return {at[0][1]: n for (name, at), n in found if name == "dunlin_share_connected_members"}
 
-    await_equal(connected, {f"g{n:03}": 1 for n in range(100)} | {"zz": 1, "unused": 0})
+def test_metrics_show_the_groups_after_one_with_many_filters(deploy):
+    near, far = deploy.pair()
+    client = connect(far, "member", False)
+    client.send(subscribe(1, [(f"$share/a/{n}", 1) for n in range(300)] + [("$share/b/t", 1)], 5))
+    client.expect("suback")
+    await_equal(lambda: connected_members(near), {"a": 300, "b": 1})
 
 
 def test_the_console_shows_and_removes_a_group(deploy, browser):

@@ -1,5 +1,6 @@
 #include "broker/modes/postgresql/admin/stored_shares.hpp"
 
+#include <map>
 #include <memory>
 #include <mutex>
 #include <utility>
@@ -67,10 +68,10 @@ void query_shares(database_queries& queries, const api::share_query& q,
                   });
 }
 
-// The default query, which every scrape makes. Those that come while one runs share the next one.
+// A first page, as scrapes read it. The queries that come while one runs share the next one.
 class share_overview : public std::enable_shared_from_this<share_overview> {
  public:
-  explicit share_overview(database_queries& queries) : queries_(queries) {}
+  share_overview(database_queries& queries, size_t most) : queries_(queries), most_(most) {}
 
   void read(const api::shares_reply& done) {
     std::unique_lock lock(mutex_);
@@ -87,7 +88,7 @@ class share_overview : public std::enable_shared_from_this<share_overview> {
     is_running_ = !all.empty();
     lock.unlock();
     if (all.empty()) return;
-    query_shares(queries_, {},
+    query_shares(queries_, {.most = most_},
                  [me = shared_from_this(), all](const absl::StatusOr<api::Shares>& page) {
                    for (const api::shares_reply& done : all) done(page);
                    me->run_next();
@@ -95,6 +96,7 @@ class share_overview : public std::enable_shared_from_this<share_overview> {
   }
 
   database_queries& queries_;
+  const size_t most_;
   std::mutex mutex_;
   std::vector<api::shares_reply> waiting_;
   bool is_running_ = false;
@@ -104,10 +106,12 @@ class share_overview : public std::enable_shared_from_this<share_overview> {
 
 void add_stored_shares(api::share_directory& to, database_queries& queries,
                        postgresql::database& db, const inbox_gate& inboxes) {
-  const auto overview = std::make_shared<share_overview>(queries);
-  to.stored = [&queries, overview](const api::share_query& q, const api::shares_reply& done) {
-    const bool is_default = q.name.empty() && q.after.empty() && q.most == api::share_query{}.most;
-    is_default ? overview->read(done) : query_shares(queries, q, done);
+  std::map<size_t, std::shared_ptr<share_overview>> overviews;
+  for (const size_t most : {api::short_share_page, api::share_query{}.most})
+    overviews[most] = std::make_shared<share_overview>(queries, most);
+  to.stored = [&queries, overviews](const api::share_query& q, const api::shares_reply& done) {
+    const bool is_overview = q.name.empty() && q.after.empty() && overviews.contains(q.most);
+    is_overview ? overviews.at(q.most)->read(done) : query_shares(queries, q, done);
   };
   to.has_stored_queues = [&inboxes] { return inboxes.routes.load()->has_groups(); };
   to.release_queue = [&db](const api::Share& s) {
