@@ -63,11 +63,10 @@ new_seed() {
     DUNLIN_BIN=$bin/../broker/dunlin E2E_STRICT=1 "$(tests/e2e/venv.sh)" -m pytest -c tests/e2e/pytest.ini --rootdir=tests -q "${files[@]}"
 }
 beside_release() {
-  local kept
+  local kept files
   kept=$(tests/released.sh) || return
-  RELEASED_PROGRAM=$kept/dunlin DUNLIN_BIN=$bin/../broker/dunlin "$(tests/e2e/venv.sh)" -m pytest -q \
-    tests/e2e/install/test_{released{,_load},helm_chart}.py tests/e2e/postgresql/test_postgresql_{upgrade,fence_faults,heartbeat,locked_rows,protections,wrong_database}.py \
-    tests/e2e/commands/test_receipts_upgrade.py tests/e2e/rules/test_rocketmq_upgrade.py tests/e2e/delivery/test_pages.py
+  mapfile -t files < <(git grep -lE 'needs_released|RELEASED_(PROGRAM|CHART)' -- 'tests/e2e/*/test_*')
+  RELEASED_PROGRAM=$kept/dunlin DUNLIN_BIN=$bin/../broker/dunlin "$(tests/e2e/venv.sh)" -m pytest -q "${files[@]}"
 }
 compare_with_release() {
   local kept
