@@ -1,4 +1,5 @@
 // Shared subscriptions: what waits in them, what their members hold, and their removal.
+#include <algorithm>
 #include <atomic>
 #include <set>
 #include <utility>
@@ -81,7 +82,8 @@ struct share_removal : std::enable_shared_from_this<share_removal> {
     if (s.declared())
       return done(error_response(409, "the configuration declares this shared subscription",
                                  "remove the filter from topics.shared_groups on all nodes"));
-    if (s.connected_members() > 0)
+    // A withheld member counts as offline, but the removal would end its live session.
+    if (s.connected_members() > 0 || std::ranges::any_of(s.members(), &ShareMember::connected))
       return done(error_response(409, "the shared subscription has connected members",
                                  "stop them first; `dunlin shares show` lists them"));
     const bool is_first = !std::exchange(has_begun, true);

@@ -31,14 +31,16 @@ class share_listing : public std::enable_shared_from_this<share_listing> {
  private:
   static constexpr size_t sample_max = 1000;  // of a member's queue; the rest is extrapolated
 
-  struct entry {
-    api::Share figures;
-    uint32_t share = 0;
-    std::vector<std::pair<session_actor, uint8_t>> members;  // with their QoS
-  };
+  struct entry;
   struct membership {
     entry* of = nullptr;
     uint8_t qos = 0;
+    bool is_withheld = false;
+  };
+  struct entry {
+    api::Share figures;
+    uint32_t share = 0;
+    std::vector<std::pair<session_actor, membership>> members;
   };
   struct holding {
     uint64_t sent = 0, unsent = 0, queued = 0;
@@ -78,7 +80,7 @@ class share_listing : public std::enable_shared_from_this<share_listing> {
       if (!e) break;
       if (index > 0 && node_topology::in_every_shard(g.filter.view())) continue;
       for (const group::member& m : g.of.members())
-        if (m.to) e->members.emplace_back(m.to->who, m.options.qos);
+        if (m.to) e->members.emplace_back(m.to->who, membership{e, m.options.qos, m.is_withheld});
     }
     s->queues().for_each([this](const group_queue& q) {
       const core::amount length = q.length();
@@ -92,7 +94,7 @@ class share_listing : public std::enable_shared_from_this<share_listing> {
   void ask_members() {
     std::map<session_actor, std::vector<membership>> by_session;
     for (auto& [place, e] : by_place_)
-      for (auto& [who, qos] : std::exchange(e.members, {})) by_session[who].push_back({&e, qos});
+      for (auto& [who, m] : std::exchange(e.members, {})) by_session[who].push_back(m);
     const auto me = shared_from_this();
     const completion_guard all([me] { me->finish(); });
     for (auto& [who, groups] : by_session)
@@ -124,11 +126,11 @@ class share_listing : public std::enable_shared_from_this<share_listing> {
       const uint64_t unsent_bytes = h.unsent * average_bytes + paged.bytes;
       h.unsent += paged.messages;
       api::Share& to = m.of->figures;
-      // An offline member keeps its unsent messages for whichever member connects first.
-      if (!s.connection()) h.queued = std::exchange(h.unsent, 0);
-      if (s.connection()) {
+      if (s.connection() && !m.is_withheld) {
         to.set_connected_members(to.connected_members() + 1);
       } else {
+        // An offline member keeps its unsent messages for whichever member connects first.
+        h.queued = std::exchange(h.unsent, 0);
         to.set_offline_members(to.offline_members() + 1);
         to.set_queued_bytes(to.queued_bytes() + static_cast<double>(unsent_bytes));
         to.set_queued_messages(to.queued_messages() + static_cast<double>(h.queued));

@@ -1,6 +1,7 @@
 """A reload forbids a shared subscription that is not declared."""
 
 import json
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
@@ -9,8 +10,10 @@ import pytest
 from kit.bursts import before_end, burst, numbered, take_from_all
 from kit.node import await_equal
 from kit.cluster import Node
-from kit.deployment import Deployment
+from kit.deployment import POSTGRESQL, Deployment, deployments
 from kit.operator import reload, rewrite
+from kit.postgresql_nodes import run_import
+from kit.releases import RELEASED, needs_released
 from kit.wire import Wire
 
 pytestmark = pytest.mark.dunlin
@@ -204,3 +207,137 @@ def test_purge_on_reload_ends_the_group(deploy: Deployment) -> None:
 def test_a_client_cannot_make_itself_a_withheld_member(deploy: Deployment) -> None:
     c = Wire.open(deploy.single({}).port, "a", 5, props={"session_expiry": 600})
     assert c.subscribe(f"$withheld/9999999999999/{GROUP}", 1) == 0x8F
+
+
+def test_a_connected_withheld_member_counts_as_offline(deploy: Deployment) -> None:
+    node, p = start(deploy)
+    c = join(node, "a")
+    burst(p, jobs(range(100)))
+    permit(node, permissions("job/#"))
+    c.expect_closed()
+    c = connect(node, "a")
+    await_equal(lambda: groups(node), [100])
+    path = "/api/v1/shares/g?filter=jobs/%23"
+    [share] = json.loads(node.api.get(path)[1])["shares"]
+    assert (share["connectedMembers"], share["offlineMembers"]) == (0, 1)
+    assert node.api.metrics()["dunlin_share_connected_members", (("share", "g"),)] == 0
+    assert node.api.call("DELETE", path)[0] == 409  # it would end the client's session
+    expect_no_job(c, p)
+
+
+@pytest.mark.parametrize("is_offline", [False, True], ids=["connected", "offline"])
+def test_a_member_that_may_still_read_the_topic_gets_nothing(
+    deploy: Deployment, is_offline: bool
+) -> None:
+    node, p = start(deploy)
+    c = join(node, "a")
+    if is_offline:
+        c.go_offline()
+    burst(p, jobs(range(1500)))
+    access = permissions()
+    access["roles"][1]["topics"][0] = {"filter": GROUP, "allow": "subscribe"}
+    permit(node, access)
+    if not is_offline:
+        c.expect_closed()
+    c = connect(node, "a")
+    burst(p, jobs(range(1500, 1600)))
+    expect_no_job(c, p)
+    other = connect(node, "b", "other")
+    assert other.subscribe(GROUP, 1) == 1
+    assert numbers_of([other], 1600) == list(range(1600))
+    expect_no_job(c, p)
+
+
+@deployments(POSTGRESQL)
+def test_an_import_keeps_a_withheld_member(
+    deploy: Deployment, make_node: Callable[..., Node]
+) -> None:
+    old = make_node({"store": {"sessions": "disk"}, "access": permissions()})
+    c = join(old, "a")
+    burst(Wire.open(old.port, "p", 5), jobs(range(100)))
+    permit(old, permissions("job/#"))
+    c.expect_closed()
+    await_equal(lambda: groups(old), [100])
+    old.stop()
+    new = deploy.single({"access": permissions()}, start=False)
+    assert run_import(new, old.data_dir)[0] == 0
+    burst(Wire.open(new.start().port, "p", 5), jobs(range(100, 200)))
+    assert numbers_of([connect(new, "a")], 200) == list(range(200))
+
+
+def start_two(deploy: Deployment, strategy: str, second: str | None = None) -> list[Node]:
+    """`second`: the program of the second node."""
+    config = {"access": permissions(), "topics": {"shared_strategy": strategy}}
+    nodes = deploy(config, start=False)
+    nodes[1].binary = second or nodes[1].binary
+    deploy.start()
+    return nodes
+
+
+@deployments(POSTGRESQL)
+@pytest.mark.parametrize("strategy", ["round_robin", "hash_topic"])
+def test_a_member_moves_between_nodes_during_a_rolling_reload(
+    deploy: Deployment, strategy: str
+) -> None:
+    near, far = start_two(deploy, strategy)
+    p = Wire.open(far.port, "p", 5)
+    c = join(near, "a")
+    burst(p, jobs(range(100)))
+    permit(near, permissions("job/#"))
+    c.expect_closed()
+    burst(p, jobs(range(100, 200)))
+    c = connect(far, "a")  # which still allows it
+    assert numbers_of([c], 200) == list(range(200))
+    c.ping()
+    permit(far, permissions("job/#"))
+    c.expect_closed()
+    burst(p, jobs(range(200, 300)))
+    for node in (far, near):
+        c = connect(node, "a")
+        expect_no_job(c, p)
+        c.ping()
+    permit(far, permissions())
+    burst(p, jobs(range(300, 400)))
+    expect_no_job(c, p)
+    c.ping()
+    c.go_offline()  # stores the acknowledgement, which the crash could lose
+    c = connect(near, "a")
+    near.kill9()
+    assert numbers_of([connect(far, "a")], 200) == list(range(200, 400))
+
+
+@needs_released
+@deployments(POSTGRESQL)
+@pytest.mark.parametrize("strategy", ["hash_topic", "sticky"])
+def test_the_last_release_deals_nothing_to_a_withheld_member(
+    deploy: Deployment, strategy: str
+) -> None:
+    new, old = start_two(deploy, strategy, RELEASED)
+    p = Wire.open(old.port, "p", 5)
+    c = join(new, "a")
+    permit(new, permissions("job/#"))
+    c.expect_closed()
+    c = connect(new, "a")
+    other = join(old, "b", "other")
+    burst(p, jobs(range(100)))
+    assert numbers_of([other], 100) == list(range(100))
+    expect_no_job(c, p)
+
+
+@needs_released
+def test_a_withheld_member_rejoins_after_a_downgrade(deploy: Deployment) -> None:
+    node, p = start(deploy)
+    c = join(node, "a")
+    permit(node, permissions("job/#"))
+    c.expect_closed()
+    node.stop()
+    node.binary = RELEASED
+    rewrite(node, access=permissions())
+    p = Wire.open(node.start().port, "p", 5)
+    c = join(node, "a")
+    assert not c.connack.session_present
+    c.go_offline()
+    burst(p, jobs(range(100)))
+    c = connect(node, "a")
+    assert c.connack.session_present
+    assert numbers_of([c], 100) == list(range(100))

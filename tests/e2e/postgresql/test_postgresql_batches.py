@@ -154,11 +154,11 @@ def test_subscriptions(compare):
         SELECT id, queue, step, md5(f::text)::uuid AS key, f::text::bytea AS filter,
             pg_temp.mostly(1, 2, -1, -2) AS options, pg_temp.mostly(0, 7) AS identifier,
             pg_temp.mostly(NULL, md5('route')::uuid) AS route, NULL::uuid AS no_group,
-            0::bigint AS unsent
+            0::bigint AS unsent, pg_temp.mostly(NULL, md5('group')::uuid) AS withheld
           FROM (SELECT id, queue, step, 1 + pg_temp.below(4) AS f
                 FROM session, generate_series(1, 3) step WHERE queue <= 400) s"""
     call = """subscribe(1, [key], [id], [queue], [options], [identifier], [filter], [no_group],
-                        [route], [filter], [filter], [unsent])"""
+                        [route], [filter], [filter], [unsent], [withheld])"""
     compare(requests, *(in_calls(call, "max(result::text)", n, "id, step") for n in (500, 1)))
 
 

@@ -26,21 +26,18 @@ int32_t encode_options(const mqtt::subscription_options& o) {
 
 parameters subscribe_parameters(const std::vector<subscription_change>& changes) {
   using change = subscription_change;
-  array<key> keys, group_keys, routes;
+  array<key> keys, group_keys, routes, kept_groups;
   array<int32_t> options;
-  array<int64_t> unsent_froms;
   for (const change& c : changes) {
-    // The placeholder of a shared subscription takes the row of that member.
-    const std::string_view withheld = withheld_group(c.filter);
-    const std::string_view text = withheld.empty() ? std::string_view(c.filter) : withheld;
-    const auto shared = mqtt::parse_shared(text);
-    keys.push_back(shared ? group_key(text) : postgresql::key_of(c.filter));
+    const auto shared = mqtt::parse_shared(c.filter);
+    keys.push_back(shared ? group_key(c.filter) : postgresql::key_of(c.filter));
     shared ? group_keys.push_back(postgresql::key_of(shared->filter)) : group_keys.push_null();
     c.route ? routes.push_back(route_key(*c.route)) : routes.push_null();
-    const int32_t removal = c.is_revoked ? postgresql::sql_constant("option_revoked") : -1;
+    const std::string_view withheld = withheld_group(c.filter);
+    withheld.empty() ? kept_groups.push_null() : kept_groups.push_back(group_key(withheld));
     const int32_t kind = (shared ? member_option : 0) | (withheld.empty() ? 0 : withheld_option);
+    const int32_t removal = c.is_revoked ? postgresql::sql_constant("option_revoked") : -1;
     options.push_back(c.wanted ? encode_options(c.wanted->options) | kind : removal);
-    unsent_froms.push_back(withheld.empty() ? static_cast<int64_t>(c.unsent_from) : INT64_MAX);
   }
   return parameters(
       named("keys", std::move(keys)),
@@ -56,7 +53,8 @@ parameters subscribe_parameters(const std::vector<subscription_change>& changes)
           column<bytea>(changes, [](const change& c) { return c.route ? c.route->pattern : ""; })),
       named("shapes",
             column<bytea>(changes, [](const change& c) { return c.route ? c.route->shape : ""; })),
-      named("unsent_froms", std::move(unsent_froms)));
+      named("unsent_froms", column<int64_t>(changes, &change::unsent_from)),
+      named("withheld_groups", std::move(kept_groups)));
 }
 
 }  // namespace dunlin::inbox

@@ -148,11 +148,15 @@ BEGIN
   RETURN s;
 END $$;
 
+-- The placeholder of a withheld member keeps a group too (broker/session/connect/withheld.hpp). Its row
+-- has option_withheld(), the key of its own text, and the group's id as its route. So nothing that
+-- looks for members finds it, also in release 0.8.
 CREATE FUNCTION drop_group_if_unused(g uuid) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE s session;
 BEGIN
   SELECT * INTO s FROM session WHERE id = g FOR UPDATE;
   IF NOT FOUND OR EXISTS (SELECT FROM subscription WHERE key = g) THEN RETURN; END IF;
+  IF EXISTS (SELECT FROM subscription WHERE route = g AND options & option_withheld() <> 0) THEN RETURN; END IF;
   PERFORM drop_queue(s);
   DELETE FROM session WHERE id = g;
 END $$;
@@ -171,10 +175,11 @@ EXCEPTION WHEN OTHERS THEN  -- give_back() meets the same error, and its caller 
   RETURN '{}';
 END $$;
 
--- The groups that the end of a session or of its connection may change.
+-- The groups that the end of a session or of its connection may change. A member's route is NULL or its key.
 CREATE FUNCTION groups_of(s session) RETURNS uuid[] LANGUAGE plpgsql AS $$
 BEGIN
-  RETURN ARRAY(SELECT key FROM subscription WHERE queue = s.queue AND options & option_member() <> 0)
+  RETURN ARRAY(SELECT coalesce(route, key) FROM subscription
+               WHERE queue = s.queue AND options & (option_member() | option_withheld()) <> 0)
     || CASE WHEN s.flags & flag_has_left_group() <> 0 THEN left_groups(s) END;
 END $$;
 
@@ -185,8 +190,9 @@ CREATE FUNCTION lock_with_groups(ids uuid[]) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE groups uuid[];
 BEGIN
   IF NOT EXISTS (SELECT FROM subscription WHERE options & option_group() <> 0) THEN RETURN; END IF;
-  groups := ARRAY(SELECT unnest(ARRAY(SELECT b.key FROM subscription b
-                                      WHERE b.queue = s.queue AND b.options & option_member() <> 0)
+  groups := ARRAY(SELECT unnest(ARRAY(SELECT coalesce(b.route, b.key) FROM subscription b
+                                      WHERE b.queue = s.queue
+                                        AND b.options & (option_member() | option_withheld()) <> 0)
                                 || CASE WHEN s.flags & flag_has_left_group() <> 0 THEN left_groups(s) END)
                   FROM session s WHERE s.id = ANY(ids));
   IF cardinality(groups) > 0 THEN
@@ -200,8 +206,9 @@ DECLARE groups uuid[];
 BEGIN
   IF s.next > s.acked THEN s := give_back(s, true); END IF;
   PERFORM note_session_end(s);
-  WITH gone AS (DELETE FROM subscription WHERE queue = s.queue RETURNING key, options)
-    SELECT array_agg(key ORDER BY key) INTO groups FROM gone WHERE options & option_member() <> 0;
+  WITH gone AS (DELETE FROM subscription WHERE queue = s.queue RETURNING coalesce(route, key) AS key, options)
+    SELECT array_agg(key ORDER BY key) INTO groups FROM gone
+      WHERE options & (option_member() | option_withheld()) <> 0;
   IF s.next > s.acked THEN PERFORM drop_chunks(s); END IF;
   IF has_withheld(s) THEN INSERT INTO dropped_queue VALUES (-s.queue, 0) ON CONFLICT DO NOTHING; END IF;
   DELETE FROM received WHERE queue = s.queue;

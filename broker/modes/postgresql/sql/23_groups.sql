@@ -79,7 +79,7 @@ END $$;
 CREATE FUNCTION has_connected_member(group_id uuid) RETURNS bool LANGUAGE plpgsql AS $$
 BEGIN
   RETURN EXISTS (SELECT FROM subscription b JOIN session t ON t.id = ANY(ARRAY[b.session])
-                 WHERE b.key = group_id AND b.options & option_withheld() = 0 AND t.node + 0 IS NOT NULL);
+                 WHERE b.key = group_id AND t.node + 0 IS NOT NULL);
 END $$;
 
 -- The client ID, or "$share/name/filter".

@@ -18,19 +18,18 @@ END $$;
 
 -- Negative options remove a subscription. `group_keys` has the key of a group's filter, and NULL for
 -- other subscriptions. `routes` has NULL for those that need none. Returns the version of the routes.
---
--- A member with option_withheld() only keeps its group (broker/session/connect/withheld.hpp). Its
--- placeholder and its subscription replace each other in one row.
+-- `withheld_groups` has the id of the group that a placeholder keeps, and NULL for other subscriptions.
 CREATE FUNCTION subscribe(n int, keys uuid[], sessions uuid[], queues bigint[], option_sets int[],
                           identifiers int[], filters bytea[], group_keys uuid[], routes uuid[],
-                          patterns bytea[], shapes bytea[], unsent_froms bigint[]) RETURNS bytea
+                          patterns bytea[], shapes bytea[], unsent_froms bigint[], withheld_groups uuid[])
+RETURNS bytea
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off
 SET plan_cache_mode = force_generic_plan AS $$
 DECLARE c record; group_queue bigint; v bigint; others int[];
 BEGIN
   PERFORM pg_advisory_xact_lock_shared(1685417580, -1);  -- excludes prune_routes()
   -- The groups, the members that leave them, and the sessions that lose a permission.
-  PERFORM FROM session WHERE id = ANY(ARRAY(
+  PERFORM FROM session WHERE id = ANY(array_remove(withheld_groups, NULL) || ARRAY(
       SELECT unnest(CASE WHEN u.group_key IS NULL THEN ARRAY[u.session]
                          WHEN u.options < 0 THEN ARRAY[u.key, u.session] ELSE ARRAY[u.key] END)
       FROM unnest(keys, sessions, option_sets, group_keys) u(key, session, options, group_key)
@@ -38,15 +37,16 @@ BEGIN
   IF cardinality(keys) < batch_sessions_min() THEN
     others := ARRAY(SELECT generate_series(1, cardinality(keys)));
   ELSE
-    others := subscribe_plain(keys, sessions, queues, option_sets, identifiers, filters, group_keys, routes);
+    others := subscribe_plain(keys, sessions, queues, option_sets, identifiers, filters, group_keys, routes,
+                              withheld_groups);
   END IF;
   FOR c IN SELECT keys[at] AS key, sessions[at] AS session, queues[at] AS queue, option_sets[at] AS options,
         identifiers[at] AS identifier, filters[at] AS filter, group_keys[at] AS group_key,
-        routes[at] AS route, unsent_froms[at] AS unsent_from
+        coalesce(routes[at], withheld_groups[at]) AS route, unsent_froms[at] AS unsent_from,
+        withheld_groups[at] AS withheld_group
       FROM unnest(others) at LOOP
     IF c.options < 0 THEN
-      DELETE FROM subscription WHERE key = c.key AND session = c.session
-        AND (c.group_key IS NULL OR filter = c.filter);
+      DELETE FROM subscription WHERE key = c.key AND session = c.session;
       IF c.options = option_revoked() THEN
         UPDATE session SET flags = flags | flag_out_of_step() | flag_awaits_purge()
           WHERE id = c.session AND flags <> flags | flag_out_of_step() | flag_awaits_purge();
@@ -54,10 +54,12 @@ BEGIN
       IF c.group_key IS NOT NULL THEN
         PERFORM return_unsent(c.session, c.queue, c.key, c.unsent_from);
         PERFORM drop_group_if_unused(c.key);
+      ELSIF c.withheld_group IS NOT NULL THEN
+        PERFORM drop_group_if_unused(c.withheld_group);
       END IF;
       CONTINUE;
     END IF;
-    IF c.group_key IS NOT NULL AND c.options & option_withheld() = 0 THEN
+    IF c.group_key IS NOT NULL THEN
       INSERT INTO session(id, queue, stored, next, acked, sent)
         SELECT c.key, nextval('claim_number'), true, p, p, p FROM first_group_position() p
         ON CONFLICT (id) DO UPDATE SET stored = true RETURNING queue INTO group_queue;
@@ -70,9 +72,8 @@ BEGIN
     INSERT INTO subscription AS b
       VALUES (c.key, c.session, c.queue, c.options, c.identifier, c.filter, c.route)
       ON CONFLICT (key, session)
-      DO UPDATE SET options = c.options, identifier = c.identifier, route = c.route, filter = c.filter
-      WHERE (b.options, b.identifier, b.route, b.filter)
-        IS DISTINCT FROM (c.options, c.identifier, c.route, c.filter);
+      DO UPDATE SET options = c.options, identifier = c.identifier, route = c.route
+      WHERE (b.options, b.identifier, b.route) IS DISTINCT FROM (c.options, c.identifier, c.route);
   END LOOP;
   IF NOT array_remove(routes, NULL) <@ ARRAY(SELECT key FROM route WHERE key = ANY(routes)) THEN
     UPDATE routes_version SET version = version + 1 RETURNING version INTO v;

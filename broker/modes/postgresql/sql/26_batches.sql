@@ -97,12 +97,13 @@ END $$;
 -- Part of subscribe(). Stores the subscriptions that are not shared, and whose order does not matter
 -- because they occur once. It only reads those that are unchanged. Returns the other elements.
 CREATE FUNCTION subscribe_plain(keys uuid[], sessions uuid[], queues bigint[], option_sets int[],
-                                identifiers int[], filters bytea[], group_keys uuid[], routes uuid[])
+                                identifiers int[], filters bytea[], group_keys uuid[], routes uuid[],
+                                withheld_groups uuid[])
 RETURNS int[] LANGUAGE plpgsql AS $$
 DECLARE others int[];
 BEGIN
   WITH u AS (
-    SELECT at, group_keys[at] IS NULL AND option_sets[at] >= 0
+    SELECT at, group_keys[at] IS NULL AND withheld_groups[at] IS NULL AND option_sets[at] >= 0
         AND count(*) OVER (PARTITION BY sessions[at], keys[at]) = 1 AS is_plain
       FROM generate_series(1, cardinality(keys)) at),
   written AS (

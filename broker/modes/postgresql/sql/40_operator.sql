@@ -247,7 +247,7 @@ EXCEPTION WHEN OTHERS THEN  -- a damaged member can still be listed and ended
 END $$;
 
 -- The groups whose "$share/name/filter" begins with `start`, or with `is_whole` equals it. The arrays
--- have the first `members_max` members. An offline one has no node.
+-- have the first `members_max` members. An offline one has no node. A withheld one counts as offline.
 CREATE FUNCTION list_shares(start bytea, is_whole bool, after bytea, most int, members_max int)
 RETURNS TABLE(share bytea, queued bigint, queued_bytes bigint, lost bigint, held bigint, connected bigint,
               offline bigint, client_ids bytea[], nodes text[], persistent bool[], qos int[], holds bigint[])
@@ -276,18 +276,23 @@ BEGIN
     FROM unnest(ids, filters) b(session, filter)
       JOIN session g ON g.id = ANY(ARRAY[b.session]),
       LATERAL (
-        SELECT coalesce(sum(t.count), 0)::bigint, count(t.node), count(*) - count(t.node),
+        SELECT coalesce(sum(t.count), 0)::bigint, count(*) FILTER (WHERE t.is_served),
+            count(*) FILTER (WHERE NOT t.is_served),
             array_agg(t.client_id) FILTER (WHERE t.rank <= members_max),
             array_agg(coalesce(t.node, '')) FILTER (WHERE t.rank <= members_max),
             array_agg(t.stored) FILTER (WHERE t.rank <= members_max),
             array_agg(t.options & option_qos()) FILTER (WHERE t.rank <= members_max),
             array_agg(t.count) FILTER (WHERE t.rank <= members_max)
-          FROM (SELECT u.*, row_number() OVER (ORDER BY u.node IS NULL, u.count DESC) AS rank FROM (
+          FROM (SELECT u.*, u.node IS NOT NULL AND u.options & option_withheld() = 0 AS is_served,
+              row_number() OVER (ORDER BY u.node IS NULL, u.count DESC) AS rank FROM (
             SELECT s.client_id, s.stored, y.options,
                 (SELECT o.name FROM node o WHERE o.id = s.node AND NOT o.expelled AND s.expires IS NULL) AS node,
                 coalesce((counts ->> (s.id::text || g.id))::bigint, 0) AS count
-              FROM subscription y JOIN session s ON s.id = ANY(ARRAY[y.session])
-              WHERE y.key = g.id OFFSET 0) u) t) m
+              FROM (SELECT x.session, x.options FROM subscription x WHERE x.key = g.id
+                    UNION ALL
+                    SELECT x.session, x.options FROM subscription x
+                      WHERE x.route = g.id AND x.options & option_withheld() <> 0) y
+                JOIN session s ON s.id = ANY(ARRAY[y.session]) OFFSET 0) u) t) m
     ORDER BY b.filter;
 END $$;
 

@@ -49,8 +49,7 @@ BEGIN
         bool_or(s.pace IS DISTINCT FROM s.claim
                 AND (s.messages > dealt.messages / 2 OR s.bytes > dealt.bytes / 2)) AS one_is_behind
       INTO members FROM subscription b JOIN session s ON s.id = ANY(ARRAY[b.session])
-      WHERE b.key = q.id AND b.options & option_withheld() = 0
-        AND s.node + 0 IS NOT NULL AND s.node + 0 <> ALL(gone);
+      WHERE b.key = q.id AND s.node + 0 IS NOT NULL AND s.node + 0 <> ALL(gone);
     is_away := members.are_away;
     name := coalesce((SELECT b.filter FROM subscription b WHERE b.queue = q.queue LIMIT 1), '');
     IF is_away OR members.one_keeps_up AND NOT (members.one_is_behind AND has_affinity(q.queue, q.acked)) THEN

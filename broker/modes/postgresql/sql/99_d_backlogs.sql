@@ -41,8 +41,7 @@ END $$;
 CREATE FUNCTION has_member_that_keeps_up(group_id uuid) RETURNS bool LANGUAGE plpgsql AS $$
 BEGIN
   RETURN EXISTS (SELECT FROM subscription b JOIN session s ON s.id = ANY(ARRAY[b.session])
-                 WHERE b.key = group_id AND b.options & option_withheld() = 0
-                   AND s.node + 0 IS NOT NULL AND s.pace = s.claim);
+                 WHERE b.key = group_id AND s.node + 0 IS NOT NULL AND s.pace = s.claim);
 END $$;
 
 -- The position after which a session has no messages of groups. It takes those only while its queue

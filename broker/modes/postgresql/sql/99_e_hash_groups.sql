@@ -27,7 +27,7 @@ BEGIN
         substr(int4send(((b.options & option_qos()) << 8) | ((b.options >> 3) & 1)), 3)
           || int4send(b.identifier) || share)::dealt_member
       FROM subscription b JOIN session s ON s.id = ANY(ARRAY[b.session]) JOIN node o ON o.id = s.node
-      WHERE b.key = group_id AND b.options & option_withheld() = 0 AND NOT o.expelled AND s.expires IS NULL
+      WHERE b.key = group_id AND NOT o.expelled AND s.expires IS NULL
         AND array_position(locked, b.session) IS NOT NULL
       ORDER BY s.id);
 END $$;
