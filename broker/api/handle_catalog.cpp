@@ -222,8 +222,8 @@ void add_user(const std::shared_ptr<const provider>& p, const catalog_ptr& c, co
                                                                    const catalog::store& items) {
     catalog_change change = replace_item<User>(*c, items, u, keeps_grants);
     if (change.items.empty()) return change;
-    if (const auto s = later.admit(*c, items, u, change.items); !s.ok())
-      return catalog_change(disk_fault(s));
+    if (const auto refusal = later.admit(*c, items, u, change.items))
+      return catalog_change(*refusal);
     return later.needs_purges() ? catalog_change(count_response(0)) : change;
   };
   later_users::change(

@@ -64,7 +64,7 @@ catalog_change import_batch(const catalog_calls& c, const catalog::UserBatch& ba
           400, "user \"" + clean(u.name()) + "\" is new, and there is no role \"default\"",
           "give it a role or topics");
     if (is_new && later)
-      if (const auto s = later->admit(c, items, u, changed); !s.ok()) return disk_fault(s);
+      if (const auto refusal = later->admit(c, items, u, changed)) return *refusal;
     keep_permissions(batch, old, u);
     if (!u.secret().empty() && c.hashes_password && c.hashes_password(old.secret() == u.secret())) {
       const bool same =

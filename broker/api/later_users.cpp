@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "broker/access/catalog/former_users.hpp"
+#include "broker/api/http/proto_json.hpp"
 
 namespace dunlin::api {
 
@@ -16,13 +17,24 @@ void later_users::change(std::shared_ptr<const provider> p, catalog_ptr c, respo
   later->run();
 }
 
-absl::Status later_users::admit(const catalog_calls& c, const catalog::store& items,
-                                const catalog::User& u, std::vector<catalog::Item>& changes) {
+std::optional<response> later_users::admit(const catalog_calls& c, const catalog::store& items,
+                                           const catalog::User& u,
+                                           std::vector<catalog::Item>& changes) {
+  const auto is_other_than = [&](const std::string& hash) {
+    const bool has_moved = c.is_configured_user && c.is_configured_user(u.name());
+    return !has_moved && !catalog::has_credential(hash, u);
+  };
+  const auto listing = catalog::find_listing(items, u.name());
+  if (!listing.ok()) return disk_fault(listing.status());
+  if (*listing && is_other_than((*listing)->credential_hash()))
+    return error_response(503, '"' + clean(u.name()) + "\" belongs to a user with another password",
+                          catalog::describe_listing(**listing));
   const auto former = catalog::find_former_user(items, u.name());
-  if (!former.ok() || former->empty()) return former.status();
-  const bool has_moved = c.is_configured_user && c.is_configured_user(u.name());
-  if (!has_moved && !catalog::has_credential(*former, u)) unpurged_.insert(u.name());
-  return catalog::forget_former_user(items, catalog::configured_kind, u.name(), changes);
+  if (!former.ok()) return disk_fault(former.status());
+  if (former->empty()) return {};
+  if (is_other_than(*former)) unpurged_.insert(u.name());
+  const auto s = catalog::forget_former_user(items, catalog::configured_kind, u.name(), changes);
+  return s.ok() ? std::nullopt : std::optional(disk_fault(s));
 }
 
 void later_users::run() {

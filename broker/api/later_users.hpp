@@ -6,6 +6,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -21,9 +22,9 @@ class later_users : public std::enable_shared_from_this<later_users> {
   // Runs `a`, and again after the purges that its editor has asked for.
   static void change(std::shared_ptr<const provider> p, catalog_ptr c, respond done, attempt a);
 
-  // For a user that is being written. Adds to `changes` what forgets the former user.
-  absl::Status admit(const catalog_calls& c, const catalog::store& items, const catalog::User& u,
-                     std::vector<catalog::Item>& changes);
+  // For a user that is being written. Adds to `changes` what forgets the former user, or refuses.
+  std::optional<response> admit(const catalog_calls& c, const catalog::store& items,
+                                const catalog::User& u, std::vector<catalog::Item>& changes);
   // The editor must then change nothing, and respond with 200.
   bool needs_purges() const { return !unpurged_.empty(); }
 

@@ -382,11 +382,11 @@ void disk_catalog::forget_old_removals(const group& g, rocksdb::WriteBatch& b) {
 }  // namespace
 
 absl::Status for_each(const store& items, std::string_view kind,
-                      const std::function<void(const Item&)>& visit) {
+                      const std::function<void(const Item&)>& visit, bool with_removed) {
   constexpr size_t page_bytes = 64 << 10;
   std::string from;
   do {
-    const auto page = items.read(kind, from, page_bytes, false);
+    const auto page = items.read(kind, from, page_bytes, with_removed);
     if (!page.ok()) return page.status();
     Item item;
     for (const std::string& bytes : page->items())

@@ -98,7 +98,7 @@ absl::StatusOr<std::unique_ptr<store>> open(options o);
 
 // Calls `visit` with each item of one kind, such as "rule/". Blocks.
 absl::Status for_each(const store& items, std::string_view kind,
-                      const std::function<void(const Item&)>& visit);
+                      const std::function<void(const Item&)>& visit, bool with_removed = false);
 
 // Where an item stands among the others: "user/3a7/ann". The middle is its group.
 std::string place_of(std::string_view key);

@@ -58,6 +58,8 @@ verdict admit_external_user(verdict v, const store& items,
   const auto has_former_user = precedes_external_user(items, v.user);
   if (!has_former_user.ok()) return unreadable_catalog(has_former_user.status());
   if (!*has_former_user) return v;
+  if (const auto listing = find_listing(items, v.user); listing.ok() && *listing)
+    return {mqtt::reason::server_unavailable, describe_listing(**listing)};
   purge_former_user(v.user);
   return {mqtt::reason::server_unavailable, std::string(former_user_is_being_purged)};
 }

@@ -87,9 +87,15 @@ void catalog_replication::find_others(const std::function<void()>& next) {
     {
       const std::lock_guard lock(mutex_);
       others_ = std::move(alive);
+      cluster_ = c;
     }
     next();
   });
+}
+
+std::optional<operate::cluster_facts> catalog_replication::last_cluster_facts() {
+  const std::lock_guard lock(mutex_);
+  return cluster_;
 }
 
 // Passes on the body of a successful response, or null.

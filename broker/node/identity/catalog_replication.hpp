@@ -6,6 +6,7 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -30,6 +31,8 @@ class catalog_replication {
   void when_replicated(std::function<void()> done);
   // Refreshes the list of live nodes, and then calls `next`.
   void find_others(const std::function<void()>& next);
+  // What find_others() has last found. Nothing: it got no response in time.
+  std::optional<operate::cluster_facts> last_cluster_facts();
 
  private:
   void tick();
@@ -44,8 +47,9 @@ class catalog_replication {
   std::shared_ptr<const api::cluster_provider> provider_;
   std::unique_ptr<catalog::sharing> sharing_;
   std::atomic<catalog::sharing*> shared_{nullptr};  // sharing_, for other threads
-  std::mutex mutex_;                                // of others_
+  std::mutex mutex_;                                // of the rest
   std::vector<std::string> others_;                 // the live nodes
+  std::optional<operate::cluster_facts> cluster_ = operate::cluster_facts();
 };
 
 }  // namespace dunlin

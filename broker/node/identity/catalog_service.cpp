@@ -183,7 +183,7 @@ std::shared_ptr<api::catalog_calls> catalog_service::calls() {
   c->product = [this] { return node_.shared_settings()->product; };
   c->is_configured_user = [this](std::string_view name) {
     const auto users = node_.shared_settings()->users;
-    return users && users->has(name);
+    return users && users->has(name) && !node_.held_users.has(name);
   };
   // The devices of an existing user may log in with signatures, which need its secret.
   c->hashes_password = [this](bool is_unchanged) {
@@ -217,7 +217,7 @@ void catalog_service::on_change(const std::vector<catalog::changed>& all) {
     return std::ranges::any_of(all, is_of_kind, &catalog::changed::key);
   };
   if (has(std::bind_front(&catalog_service::is_read_by_logins, this))) offer_to_logins();
-  users_.contest_removals(all);
+  users_.on_change(all);
   if (has([](const std::string& key) { return key.starts_with("rule/"); })) rules_changed_();
   const auto check = [this, round = checks_.next()](const std::string& client_id) {
     caf::anon_send(node_.registry_for(client_id), check_bans{client_id, {true, true, round}});

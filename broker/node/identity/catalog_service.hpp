@@ -84,7 +84,7 @@ class catalog_service {
   std::function<void()> rules_changed_;
   std::optional<catalog_database> database_;
   catalog_writer writer_;
-  configured_users users_{node_.held_users, data_dir_ + "/user_names"};
+  configured_users users_{node_.held_users, replication_};
   external_successors successors_;
   previous_secrets previous_secrets_{writer_, database_};
   completion_sequence checks_;           // each ends when the sessions have checked one change

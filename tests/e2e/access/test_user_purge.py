@@ -266,7 +266,8 @@ def test_a_later_user_with_a_token_inherits_nothing(deploy, tmp_path, former):
         assert reload(node)[0] == 200
 
     login = {"user": "ann", "password": token(seconds=3600)}
-    wait_until(lambda: connack(node, "other", **login) == 0x88, what="the refusal")
+    assert connack(node, "other", **login) == 0x88
+    wait_until(lambda: connack(node, "other", **login) == 0, what="the purge")
     node.await_log("former_user_purged user=ann")
     assert Commands(node.api, "tablet").get("1")["state"] == "cancelled"
     successor = phone(node, "tablet", "ann", login["password"])
@@ -340,6 +341,21 @@ def restart(node, access, has_empty_disk=False):
     node.start().api.key = ADMIN
 
 
+def replace(node, access):
+    """Like a pod of a Deployment, the new node has another name and an empty disk."""
+    node.config["node"]["name"] += "x"
+    restart(node, access, has_empty_disk=True)
+
+
+def stop(node, witness):
+    node.stop()
+
+    def has_left():
+        return all(n["standing"] == "left" for n in call(witness, "GET", "/cluster")["others"])
+
+    wait_until(has_left, what="the departure")
+
+
 def await_records(*nodes):
     for node in nodes:  # the catalog makes its changes in order
         add_user([node], "last")
@@ -352,8 +368,9 @@ def test_a_token_inherits_nothing_from_a_user_that_left_the_file_at_a_restart(de
     node.api.key = ADMIN
     call(node, "POST", "/import/users", {"users": []})  # follows the record, and stores no user
     restart(node, access)
-    assert connack(node, "other", user="ann", password=token(seconds=3600)) == 0x88
-    node.await_log("former_user_purged user=ann")
+    login = {"user": "ann", "password": token(seconds=3600)}
+    assert connack(node, "other", **login) == 0x88
+    wait_until(lambda: connack(node, "other", **login) == 0, what="the purge")
     assert not phone(node, "tablet", "ann", token(seconds=3600)).connack.session_present
 
 
@@ -381,7 +398,7 @@ def test_a_node_that_missed_a_removal_gives_the_later_user_nothing(deploy):
     running, away = nodes = start(deploy, CONFIG | {"access": listing(ann="pw")})
     phone(running, "tablet", "ann").go_offline()
     await_records(*nodes)
-    away.stop()
+    stop(away, witness=running)
     rewrite(running, access=CONFIG["access"])
     assert reload(running)[0] == 200
     await_records(running, running)
@@ -400,25 +417,99 @@ def test_a_token_does_not_purge_a_user_that_another_node_lists(deploy, tmp_path)
     rewrite(other, access=access)
     assert reload(other)[0] == 200
     await_records(other, own, own, other)  # `own` may learn the removal only from its first change
-    assert connack(other, "other", user="ann", password=token(seconds=3600)) == 0
+    assert connack(other, "other", user="ann", password=token(seconds=3600)) == 0x88
+    other.await_log("access.users of node n1")
     assert has_session(own, "tablet")
 
 
-@deployments(POSTGRESQL)
-def test_a_rollout_to_empty_disks_records_a_removal(deploy, tmp_path):
+@both_clusters
+def test_a_token_purges_a_user_that_all_nodes_have_dropped(deploy, tmp_path):
     access = with_jwt(tmp_path)
-    old, new = nodes = start(deploy, CONFIG | {"access": listing(access, ann="pw")})
-    phone(old, "tablet", "ann").go_offline()
+    near, far = nodes = start(deploy, WITHOUT_COMMANDS | {"access": listing(access, ann="pw")})
+    phone(far, "tablet", "ann").go_offline()
     await_records(*nodes)
-    restart(new, access, has_empty_disk=True)
-    await_records(old, old, new)
+    for node in nodes:
+        rewrite(node, access=access)
+    with ThreadPoolExecutor() as pool:
+        assert [status for status, _ in pool.map(reload, nodes)] == [200, 200]
     login = {"user": "ann", "password": token(seconds=3600)}
-    assert connack(new, "other", **login) == 0 and has_session(new, "tablet")
+    wait_until(lambda: connack(near, "other", **login) == 0, what="the purge")
+    assert not has_session(near, "tablet")
 
-    old.stop()
-    wait_until(lambda: connack(new, "other", **login) == 0x88, what="the refusal")
-    wait_until(lambda: connack(new, "other", **login) == 0, what="the purge")
-    assert not has_session(new, "tablet")
+
+@both_clusters
+@pytest.mark.parametrize("claim", ["token", "catalog", "new node"])
+def test_nothing_purges_the_user_of_a_node_that_is_down(deploy, tmp_path, claim):
+    access = with_jwt(tmp_path)
+    own, other = deploy(WITHOUT_COMMANDS | {"access": access}, start=False)
+    own.config["access"] = listing(access, ann="pw")
+    deploy.start()
+    own.api.key = other.api.key = ADMIN
+    phone(own, "tablet", "ann").go_offline()
+    await_records(own, other)
+    stop(own, witness=other)
+    restart(other, access, has_empty_disk=deploy.kind == POSTGRESQL)
+    await_records(other)
+
+    if claim == "token":
+        assert connack(other, "other", user="ann", password=token(seconds=3600)) == 0x88
+    elif claim == "catalog":
+        assert other.api.call("POST", "/api/v1/users", {"name": "ann", "secret": "new"})[0] == 503
+    else:
+        restart(other, listing(access, ann="new"), has_empty_disk=deploy.kind == POSTGRESQL)
+        assert connack(other, "other", user="ann", password="new") == 0x88
+    await_records(other, other, other)  # a purge would have ended by now
+    own.start()
+    assert phone(own, "tablet", "ann").connack.session_present
+
+
+@deployments(POSTGRESQL)
+@pytest.mark.parametrize("successor", ["token", "file"])
+def test_a_rollout_to_empty_disks_gives_a_later_user_nothing(deploy, tmp_path, successor):
+    access = with_jwt(tmp_path)
+    near, far = nodes = start(deploy, CONFIG | {"access": listing(access, ann="pw")})
+    phone(far, "tablet", "ann").go_offline()
+    await_records(*nodes)
+    for node in nodes:
+        replace(node, access)
+        await_records(node)
+    login = {"user": "ann", "password": token(seconds=3600) if successor == "token" else "new"}
+    if successor == "file":
+        for node in nodes:
+            replace(node, listing(access, ann="new"))
+            node.await_log("former_user_not_purged user=ann")
+    assert [connack(node, "other", **login) for node in nodes] == [0x88, 0x88]
+    assert has_session(near, "tablet")
+
+    assert purge(near, "ann")[1]["sessions"] == 1
+    assert reload(near)[0] == 200
+    wait_until(lambda: connack(far, "other", **login) == 0, what="the later user")
+    assert not has_session(far, "tablet")
+
+
+@deployments(POSTGRESQL)
+@pytest.mark.parametrize("rollout", ["is rolled back", "changes a password", "moves to a token"])
+def test_a_rollout_to_empty_disks_keeps_the_sessions_of_a_user(deploy, tmp_path, rollout):
+    access = with_jwt(tmp_path)
+    near, far = nodes = start(deploy, CONFIG | {"access": listing(access, ann="pw")})
+    phone(far, "tablet", "ann").go_offline()
+    await_records(*nodes)
+    password = "new"
+    if rollout == "is rolled back":
+        replace(near, access)
+        await_records(near)
+        replace(near, listing(access, ann=password))
+    elif rollout == "changes a password":
+        far.stop()
+        replace(near, listing(access, ann=password))
+    else:
+        for node in nodes:
+            replace(node, with_jwt(tmp_path, external_grants=False))
+            await_records(node)
+        replace(near, access)
+        password = token(seconds=3600)
+    wait_until(lambda: connack(near, "other", user="ann", password=password) == 0, what="the login")
+    assert phone(near, "tablet", "ann", password).connack.session_present
 
 
 def test_a_repeated_import_spares_the_new_users(deploy):
