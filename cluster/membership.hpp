@@ -91,6 +91,7 @@ class membership {
 
   // This node tells all others that it will shut down.
   void announce_leaving(uint64_t now_ms);
+  bool is_leaving() const { return self_.member().leaving(); }
 
   // This node says goodbye to all others.
   void leave(uint64_t now_ms);

@@ -57,6 +57,7 @@ void other_nodes::describe(std::function<void(operate::cluster_facts)> done) {
     };
     q->facts.name = options_.config.name();
     q->facts.self = facts_of(self_.node);
+    q->facts.self.leaving = membership_.is_leaving();
     // A node that listens on all interfaces knows its host only if it has found itself at a seed.
     for (const auto& [address, r] : refusals_)
       if (r.until_ms == ~0ull && q->facts.self.address.starts_with(':'))

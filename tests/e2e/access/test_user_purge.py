@@ -155,6 +155,16 @@ def test_a_purge_finds_the_sessions_of_a_dead_node(deploy):
     assert not has_session(near, "tablet")
 
 
+@deployments(NO_DATABASE)
+def test_a_leaving_node_refuses_a_purge(deploy):
+    near, _ = start(deploy, WITHOUT_COMMANDS)
+    name = near.config["node"]["name"]
+    call(near, "POST", f"/cluster/nodes/{name}/empty")
+    wait_until(lambda: call(near, "GET", "/cluster")["self"]["leaving"], what="the departure")
+    status, body = purge(near, "bob")
+    assert status == 503 and f"node {name} is leaving" in str(body)
+
+
 def test_a_purge_keeps_the_denials_of_a_token(deploy, tmp_path):
     near, far = start(deploy, CONFIG | {"access": with_jwt(tmp_path)})
     denial = {"filter": "rooms/8", "deny": "publish"}
