@@ -19,14 +19,15 @@ namespace {
 // has responded with an error. The functions that wait keep the object alive.
 class user_purge : public std::enable_shared_from_this<user_purge> {
  public:
-  user_purge(std::shared_ptr<const provider> p, std::string user, respond done)
+  user_purge(std::shared_ptr<const provider> p, catalog_ptr c, std::string user, respond done)
       : node_(std::move(p)),
+        catalog_(std::move(c)),
         user_(std::move(user)),
         path_("/api/v1/users/" + percent_encode(user_) + "/purge"),
         done_(std::move(done)) {}
 
-  void remove_from_catalog(const catalog_ptr& c) {
-    if (!c->items()) return begin_pass();
+  void remove_from_catalog() {
+    if (!catalog_->items()) return begin_pass();
     const std::string key = "user/" + user_;
     const auto edit = [me = shared_from_this(), key](const catalog::store& items) {
       const auto found = items.find(key);
@@ -35,11 +36,10 @@ class user_purge : public std::enable_shared_from_this<user_purge> {
       me->is_removed_ = found->has_value();
       absl::Status s = catalog::remove_external_permissions(items, me->user_, change.items);
       if (*found) s.Update(add_removal(items, **found, change.items));
-      s.Update(catalog::forget_former_user(items, me->user_, change.items));
       return s.ok() ? change : catalog_change(disk_fault(s));
     };
     change_item(
-        c, key,
+        catalog_, key,
         [me = shared_from_this()](const response& r) {
           r.status == 200 ? me->begin_pass() : me->finish(r);
         },
@@ -60,7 +60,7 @@ class user_purge : public std::enable_shared_from_this<user_purge> {
   void cancel_commands(std::string after) {
     constexpr std::chrono::seconds store_timeout{10};
     constexpr size_t page_size = 100;
-    if (!node_->commands) return report("");
+    if (!node_->commands) return forget_user();
     node_->after(store_timeout, [weak = weak_from_this()] {
       if (const auto late = weak.lock()) late->fail("the command store did not respond in time");
     });
@@ -72,8 +72,9 @@ class user_purge : public std::enable_shared_from_this<user_purge> {
           if (!page.ok()) return me->fail(std::string(page.status().message()));
           if (!me->confirm_due()) return;
           const step then = join(page->records.size(), [me, next = page->next] {
-            me->former_in_ && !next.empty() ? me->cancel_commands(next)
-                                            : me->report(absl::WebSafeBase64Escape(next));
+            if (next.empty()) return me->forget_user();
+            me->former_in_ ? me->cancel_commands(next)
+                           : me->report(absl::WebSafeBase64Escape(next));
           });
           for (const command::Record& r : page->records) me->cancel(r, then);
         });
@@ -251,6 +252,21 @@ class user_purge : public std::enable_shared_from_this<user_purge> {
 
   // -- the response --
 
+  // Last, because it admits later users of the name. A step that has failed never gets here.
+  void forget_user() {
+    if (is_finished_) return;  // too late
+    if (!catalog_->items()) return report("");
+    const auto me = shared_from_this();
+    const auto forget = [me](const catalog::store& items) {
+      catalog_change change;
+      const absl::Status s = catalog::forget_former_user(items, me->user_, change.items);
+      return s.ok() ? change : catalog_change(disk_fault(s));
+    };
+    change_item(
+        catalog_, std::string(catalog::user_kind) + user_,
+        [me](const response& r) { r.status == 200 ? me->report("") : me->finish(r); }, forget);
+  }
+
   void report(const std::string& next) {
     UserPurged out;
     out.set_removed(is_removed_);
@@ -265,6 +281,7 @@ class user_purge : public std::enable_shared_from_this<user_purge> {
   }
 
   const std::shared_ptr<const provider> node_;
+  const catalog_ptr catalog_;
   const std::string user_, path_;
   respond done_;
   std::atomic<bool> is_finished_{false};
@@ -278,7 +295,7 @@ class user_purge : public std::enable_shared_from_this<user_purge> {
 // The name is not empty, which would match every session: the router sees to that.
 void purge_user(const std::shared_ptr<const provider>& p, const catalog_ptr& c, const request& r,
                 const respond& done) {
-  const auto purge = std::make_shared<user_purge>(p, r.parameters.at("name"), done);
+  const auto purge = std::make_shared<user_purge>(p, c, r.parameters.at("name"), done);
   if (r.from_node) return purge->serve_other_node();
   const std::string& name = r.parameters.at("name");
   if (const auto keys = c->product();
@@ -289,22 +306,14 @@ void purge_user(const std::shared_ptr<const provider>& p, const catalog_ptr& c, 
   std::string after;
   if (!absl::WebSafeBase64Unescape(r.text("from"), &after))
     return done(user_purge::invalid_cursor());
-  r.text("from").empty() ? purge->remove_from_catalog(c) : purge->cancel_commands(after);
+  r.text("from").empty() ? purge->remove_from_catalog() : purge->cancel_commands(after);
 }
 
 }  // namespace
 
 void purge_former_user(const std::shared_ptr<const provider>& p, const catalog_ptr& c,
                        const std::string& name, const respond& done) {
-  const auto forget = [name](const catalog::store& items) {
-    catalog_change change;
-    const absl::Status s = catalog::forget_former_user(items, name, change.items);
-    return s.ok() ? change : catalog_change(disk_fault(s));
-  };
-  const auto purge = std::make_shared<user_purge>(p, name, [=](const response& r) {
-    r.status == 200 ? change_item(c, std::string(catalog::user_kind) + name, done, forget)
-                    : done(r);
-  });
+  const auto purge = std::make_shared<user_purge>(p, c, name, done);
   with_catalog(c, done, [purge](const auto& items) { purge->run_for_former_user(items); });
 }
 

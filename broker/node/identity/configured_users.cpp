@@ -116,9 +116,7 @@ void configured_users::on_change(const std::vector<catalog::changed>& all) {
     Item record;
     if (!c.key.starts_with(configured_kind) || !record.ParseFromString(c.bytes)) return false;
     const std::string name = c.key.substr(configured_kind.size());
-    // An operator's purge forgets the hash before it ends the sessions.
-    if (held_.contains(name)) return !record.credential_hash().empty();
-    return in_force_->users.contains(name) != is_own(record);
+    return held_.contains(name) || in_force_->users.contains(name) != is_own(record);
   };
   std::unique_lock lock(mutex_);
   if (items_ && node_->cluster && std::ranges::any_of(all, needs_write))
@@ -198,7 +196,7 @@ void configured_users::purge_next() {
     const auto listing = catalog::find_listing(*items_, name).value_or(std::nullopt);
     if (listing)
       log::warn("former_user_not_purged",
-                {{"user", name}, {"error", catalog::describe_listing(*listing) + ", and reload"}});
+                {{"user", name}, {"error", catalog::describe_listing(*listing)}});
     return !listing && in_force_->users.contains(name);
   });
   if (next == held_.end()) {

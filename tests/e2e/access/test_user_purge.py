@@ -492,7 +492,6 @@ def test_a_rollout_to_empty_disks_gives_a_later_user_nothing(deploy, tmp_path, s
     assert has_session(near, "tablet")
 
     assert purge(near, "ann")[1]["sessions"] == 1
-    assert reload(near)[0] == 200
     wait_until(lambda: connack(far, "other", **login) == 0, what="the later user")
     assert not has_session(far, "tablet")
 
@@ -520,6 +519,19 @@ def test_a_rollout_to_empty_disks_keeps_the_sessions_of_a_user(deploy, tmp_path,
         password = token(seconds=3600)
     wait_until(lambda: connack(near, "other", user="ann", password=password) == 0, what="the login")
     assert phone(near, "tablet", "ann", password).connack.session_present
+
+
+def test_an_unfinished_purge_admits_no_later_user(deploy, tmp_path):
+    access = with_jwt(tmp_path)
+    node = deploy.single(CONFIG | {"access": listing(access, ann="pw")})
+    node.api.key = ADMIN
+    for n in range(101):
+        Commands(node.api, f"phone{n}").put("1", requires="nothing", user="ann")
+    rewrite(node, access=access)
+    assert reload(node)[0] == 200
+    await_records(node)
+    assert purge(node, "ann")[1]["next"]
+    assert connack(node, "other", user="ann", password=token(seconds=3600)) == 0x88
 
 
 def test_a_repeated_import_spares_the_new_users(deploy):
