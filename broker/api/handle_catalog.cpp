@@ -301,13 +301,8 @@ void remove_user(const catalog_ptr& c, const request& r, const respond& done) {
     const auto found = items.find(key);
     if (!found.ok()) return disk_fault(found.status());
     std::vector<Item> changes;
-    if (*found) {
-      if (const auto s = add_removal(items, **found, changes); !s.ok()) return disk_fault(s);
-      if ((*found)->user().sign_mode().empty() && !is_configured(*c, name)) {
-        changes.front().set_credential_hash(catalog::credential_hash((*found)->user()));
-        changes.front().set_shared_its_name(!c->has_external_grants());
-      }
-    }
+    if (*found)
+      if (const auto s = add_removal(*c, items, **found, changes); !s.ok()) return disk_fault(s);
     if (*found ? (*found)->user().sign_mode().empty() : removes_external)
       if (const auto s = catalog::remove_external_permissions(items, name, changes); !s.ok())
         return disk_fault(s);
@@ -446,11 +441,16 @@ response disk_fault(const absl::Status& s) {
   return error_response(503, std::string(s.message()), "see the node's log for details");
 }
 
-absl::Status add_removal(const catalog::store& items, const Item& user,
+absl::Status add_removal(const catalog_calls& c, const catalog::store& items, const Item& user,
                          std::vector<Item>& changes) {
-  changes.emplace_back().set_key(user.key());
+  Item& removal = changes.emplace_back();
+  removal.set_key(user.key());
   const User& u = user.user();
   if (!u.sign_mode().empty()) return absl::OkStatus();
+  if (!is_configured(c, u.name())) {
+    removal.set_credential_hash(catalog::credential_hash(u));
+    removal.set_shared_its_name(!c.has_external_grants());
+  }
   return catalog::set_restricted_name(items, u.name(), catalog::is_restricted(u), changes);
 }
 

@@ -77,8 +77,8 @@ void change_catalog(const catalog_ptr& c, const respond& done, catalog_editor ed
 // The same for a change of the one item `key`, which can commit together with those of other items.
 void change_item(const catalog_ptr& c, std::string key, const respond& done, catalog_editor edit);
 // Adds to `changes` what removes this user of the catalog.
-absl::Status add_removal(const catalog::store& items, const catalog::Item& user,
-                         std::vector<catalog::Item>& changes);
+absl::Status add_removal(const catalog_calls& c, const catalog::store& items,
+                         const catalog::Item& user, std::vector<catalog::Item>& changes);
 // Ends the sessions of a former user (broker/access/catalog/former_users.hpp) on all nodes, cancels
 // its open commands, forgets it, and responds with 200. Whenever the catalog has no former user of
 // the name, what is left may be that of a present one: the purge stops, and responds with 304.

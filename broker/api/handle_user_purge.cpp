@@ -35,7 +35,7 @@ class user_purge : public std::enable_shared_from_this<user_purge> {
       catalog_change change;
       me->is_removed_ = found->has_value();
       absl::Status s = catalog::remove_external_permissions(items, me->user_, change.items);
-      if (*found) s.Update(add_removal(items, **found, change.items));
+      if (*found) s.Update(add_removal(*me->catalog_, items, **found, change.items));
       return s.ok() ? change : catalog_change(disk_fault(s));
     };
     change_item(

@@ -521,10 +521,14 @@ def test_a_rollout_to_empty_disks_keeps_the_sessions_of_a_user(deploy, tmp_path,
     assert phone(near, "tablet", "ann", password).connack.session_present
 
 
-def test_an_unfinished_purge_admits_no_later_user(deploy, tmp_path):
+@pytest.mark.parametrize("source", ["file", "catalog"])
+def test_an_unfinished_purge_admits_no_later_user(deploy, tmp_path, source):
     access = with_jwt(tmp_path)
-    node = deploy.single(CONFIG | {"access": listing(access, ann="pw")})
+    before = listing(access, ann="pw") if source == "file" else access
+    node = deploy.single(CONFIG | {"access": before})
     node.api.key = ADMIN
+    if source == "catalog":
+        add_user([node], "ann")
     for n in range(101):
         Commands(node.api, f"phone{n}").put("1", requires="nothing", user="ann")
     rewrite(node, access=access)
