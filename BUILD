@@ -5,3 +5,8 @@ config_setting(
     define_values = {"allocator": "system"},
     visibility = ["//visibility:public"],
 )
+
+exports_files(
+    [".python-version"],
+    visibility = ["//tools:__pkg__"],
+)

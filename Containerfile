@@ -3,12 +3,16 @@
 FROM docker.io/library/debian:12-slim AS packages
 WORKDIR /source
 # The packages have a layer of their own, which a change of the sources keeps.
-COPY tools/lib.sh tools/setup.sh tools/
-RUN tools/setup.sh build package
+COPY --from=docker.io/mambaorg/micromamba:2 /bin/micromamba /usr/local/bin/
+COPY .python-version ./
+COPY tools/lib.sh tools/setup.sh tools/toolchains.sh tools/
+RUN apt-get update && apt-get install --yes --no-install-recommends ca-certificates && \
+    tools/toolchains.sh --install gcc && tools/setup.sh build package
 
 # For ./run.sh and ./test.sh in a container (tools/container.sh), which mount the checkout.
 FROM packages AS scripts
-RUN tools/setup.sh run e2e container && git config --system safe.directory /source
+RUN tools/toolchains.sh --install python java maven node go rust && tools/setup.sh run e2e container && \
+    git config --system safe.directory /source
 
 FROM packages AS build
 COPY . .

@@ -1,6 +1,6 @@
 // A shared pointer that one thread replaces while others copy it.
 //
-// It stands in for std::atomic<std::shared_ptr>, whose load() in GCC 12 unlocks with relaxed
+// It stands in for std::atomic<std::shared_ptr>, whose load() in libstdc++ unlocks with relaxed
 // ordering and so races with the next store.
 #pragma once
 

@@ -2,7 +2,7 @@
 # Tries this source tree in a fresh root file system of Debian: tests/fresh_system.sh 12|13|testing [COMMAND]
 # A user without root or sudo is told what to install, root installs it, and the user runs ./run.sh, tools/image.sh and ./test.sh.
 # COMMAND, a line for the shell, replaces these three; it gets only the packages of ./run.sh.
-# On testing, only ./run.sh and the first tier run. The script itself needs root, and about 15 GB in /var/tmp.
+# On testing, only ./run.sh and the first tier run. The script itself needs root, micromamba and about 15 GB in /var/tmp.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . tools/lib.sh
@@ -48,6 +48,8 @@ git -C "$root$source" config core.bare false
 git -C "$root$source" reset --quiet
 chroot "$root" chown -R builder: "$source"
 
+install -m 755 "$(command -v micromamba)" "$root/usr/local/bin/"
+inside root "apt-get update && apt-get install --yes --no-install-recommends ca-certificates && tools/toolchains.sh --install gcc"
 if said=$(inside builder ./run.sh 2>&1); then fail "./run.sh worked without packages: $said"; fi
 command=$(tail -n 1 <<<"$said")
 [[ $command == *"$source/tools/setup.sh build run" ]] || fail "./run.sh does not say what to run: $said"
@@ -66,7 +68,7 @@ try_run() { # options of ./run.sh...
 }
 try_run
 if [ "$suite" = testing ]; then
-  inside root "tools/setup.sh build e2e"
+  inside root "tools/toolchains.sh --install python java maven && tools/setup.sh build e2e"
   inside builder ./test.sh
   exit
 fi
@@ -75,6 +77,6 @@ inside root "tools/setup.sh build package"
 inside builder "DUNLIN_BAZEL_STARTUP=--batch tools/image.sh --root ~/image" --net
 inside root "mkdir ~builder/image/proc && mount -t proc proc ~builder/image/proc &&
   chroot --userspec=10001:10001 ~builder/image /usr/bin/dunlin version"
-inside root "tools/setup.sh build test package"
+inside root "tools/toolchains.sh --install python java maven node go rust && tools/setup.sh build test package"
 try_run --nodes 3
 inside builder "./test.sh --all"

@@ -47,9 +47,16 @@ sh_test(
     data = ["lib.sh"],
 )
 
-[sh_test(
-    name = script + "_test",
+sh_test(
+    name = "container_test",
     size = "small",
-    srcs = [script + "_selftest.sh"],
-    data = [script + ".sh", "lib.sh"],
-) for script in ["container", "setup"]]
+    srcs = ["container_selftest.sh"],
+    data = ["container.sh", "lib.sh"],
+)
+
+sh_test(
+    name = "setup_test",
+    size = "small",
+    srcs = ["setup_selftest.sh"],
+    data = ["lib.sh", "setup.sh", "toolchains.sh", "//:.python-version"],
+)

@@ -30,6 +30,7 @@ for program in "$DUNLIN_BIN" "$(dirname "$DUNLIN_BIN")/../load/dunlin-load"; do
     install -m 644 "$(readlink -f "$library")" "$to/lib/dunlin/$(basename "$library")"
   done
 done
+strip "$to"/lib/dunlin/lib{stdc++,gcc_s}.so.* # unlike Debian's libraries, the compiler's can have symbols
 tools/licenses.sh "$to/licenses" "${bundled[@]}"
 if [ -n "$symbols" ]; then
   objcopy --only-keep-debug --compress-debug-sections "$DUNLIN_BIN" "$symbols"

@@ -9,7 +9,10 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . tools/lib.sh
 
 # ldd shows neither header-only libraries nor archives, such as RocksDB's. The headers of all libraries do.
-files=("$@" /usr/include/stdio.h)
+files=(/usr/include/stdio.h)
+for file in "$@"; do
+  [[ ${file##*/} = lib@(stdc++|gcc_s).so* ]] || files+=("$file")
+done
 while read -r header; do
   for file in /usr/include/{,"$(gcc -print-multiarch)"/}"$header"; do
     if [ -e "$file" ]; then files+=("$file"); fi
@@ -28,8 +31,10 @@ mkdir -p "$to/common-licenses"
 Dunlin includes these libraries, unchanged, as Debian has built them. Each one's license is in the file of its name.
 Where a license refers to /usr/share/common-licenses, see common-licenses in this folder.
 To get the source code, run "apt-get source NAME=VERSION", or see https://snapshot.debian.org.
+libstdc++ and libgcc_s are not Debian's, but those of GCC $(gcc -dumpfullversion) (https://gcc.gnu.org). Their license is in the file gcc.
 
 T
+install -m 644 /usr/share/doc/libstdc++6/copyright "$to/gcc"
 # shellcheck disable=SC2016
 grep -oE '^[^:,]+(:[a-z0-9]+)?' <<<"$owned" | sort -u | xargs dpkg-query --show --showformat '${Package} ${source:Package} ${source:Version}\n' |
   while read -r package source version; do

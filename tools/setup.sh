@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs what is missing on Debian or a derivative: tools/setup.sh [GROUP...]   (default: build)
-#   build       the compiler, Bazel and the libraries
+#   build       GCC, Bazel and the libraries
 #   run         MQTT clients and curl, for trying things out
 #   python      Python with virtual environments
 #   rocketmq    a JDK and Maven, for RocketMQ or Kafka
@@ -14,9 +14,11 @@
 #     clients   the toolchains of the client libraries, and a browser
 #   patroni     etcd and PostgreSQL, for the test of automatic failover
 #   fuzz        Clang with its fuzzing runtime
+#   released    Debian's compiler, which builds the last release
 #   package     what makes and tests the image and the packages
 #   container   the port relay of ./run.sh --container
 #   kubernetes  what a Kubernetes needs that runs on this machine (tests/k8s)
+# It only checks GCC, Python, Java, Maven, Node.js, Go and Rust, which are newer than Debian's: see tools/toolchains.sh.
 # You may run it again: it installs only what dpkg does not list. An installation may stall for SETUP_TIMEOUT seconds (default 1200).
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
@@ -24,64 +26,36 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 release=$(debian_release)
 
 # A requirement is a package, or alternatives such as 'a|b>=2'. Versions are checked only on untested systems.
-BUILD=(git ca-certificates 'g++>=12' pkg-config 'libcaf-dev>=0.17.6' 'libcaf-dev<0.18' protobuf-compiler protobuf-compiler-grpc
+# A name with a plus is a toolchain.
+BUILD=(+gcc git ca-certificates libc6-dev binutils pkg-config 'libcaf-dev>=0.17.6' 'libcaf-dev<0.18' protobuf-compiler protobuf-compiler-grpc
   'libprotobuf-dev>=3.21' 'libgrpc++-dev>=1.51' 'libabsl-dev>=20220623' 'librocksdb-dev>=7.8' 'libssl-dev>=3' libcjose-dev libcrypt-dev
   libjansson-dev libyaml-cpp-dev 'libcli11-dev>=2.1' libmimalloc-dev libre2-dev libxxhash-dev libgtest-dev libgmock-dev
   libbenchmark-dev 'libpq-dev>=15' 'libcurl4-openssl-dev>=7.88' 'librdkafka-dev>=2')
 BAZEL=('bazel-bootstrap>=4.2' bazel-rules-java bazel-rules-proto bazel-platforms bazel-skylib)
 RUN=(mosquitto-clients curl iproute2)
-ROCKETMQ=('default-jdk-headless>=1.17' maven gcc libc6-dev curl iproute2 procps)
+ROCKETMQ=(+java +maven +gcc libc6-dev curl iproute2 procps)
 POSTGRESQL='postgresql>=15'
-PYTHON=('python3>=3.11' python3-venv)
-E2E=("${PYTHON[@]}" "${ROCKETMQ[@]}" "$POSTGRESQL" openssl python-is-python3) # Bazel 4 starts tests with `python`
+E2E=(+python "${ROCKETMQ[@]}" "$POSTGRESQL" openssl python-is-python3) # Bazel 4 starts tests with `python`
 SERVERS=("${RUN[@]}" pgbouncer haproxy mosquitto prometheus e2fsprogs strace
   libpython3-dev) # the OpenTelemetry collector needs the shared library, whose own package has a version in its name
-# The tools that build and run the real clients of the end-to-end tests: the command, the oldest version that works, and Debian's
-# package, which is installed when the PATH has no such command.
-TEST_TOOLS=("node 18 nodejs" "npm 8 npm" "go 1.19 golang-go" "chromium 100 chromium" "chromium 100 chromium-sandbox")
-DEV=(clang-19 lld-19)
-LINT=("${DEV[@]}" clang-format shellcheck yamllint)
-SANITIZE=("${DEV[@]}" libclang-rt-19-dev llvm-19)
-FUZZ=(clang-19 libclang-rt-19-dev llvm-19)
+CLIENTS=(+node +go +rust chromium chromium-sandbox libmosquitto-dev libmbedtls-dev libpaho-mqtt-dev)
+DEV=(clang-22 lld-22)
+LINT=("${DEV[@]}" clang-tidy-22 clang-format shellcheck yamllint)
+SANITIZE=("${DEV[@]}" libclang-rt-22-dev llvm-22)
 PACKAGE=(binutils ca-certificates dpkg-dev mmdebstrap skopeo)
-KUBERNETES=(runc containerd containernetworking-plugins iptables nftables openssl curl gcc libc6-dev)
+KUBERNETES=(runc containerd containernetworking-plugins iptables nftables openssl curl +gcc +go libc6-dev)
 case $release in
-  12)
-    BUILD+=(libboost1.81-dev)
-    LINT+=(clang-tidy-22)
-    TEST_TOOLS+=("cargo 1.85 cargo-web" "rustc 1.85 rustc-web") # cargo and rustc are too old for the crates
-    FUZZ=(clang-14 libclang-rt-14-dev llvm-14)
-    ;;
-  13)
-    BUILD+=(libboost-dev binutils-gold)
-    TEST_TOOLS+=("cargo 1.85 cargo" "rustc 1.85 rustc")
-    ;;
+  12) BUILD+=(libboost1.81-dev) ;;
+  13) BUILD+=(libboost-dev binutils-gold) ;;
   *)
     say "warning: this system is untested (Dunlin is tested on Debian 12 and 13). Continuing with the packages that apt offers." >&2
     BUILD+=('libboost-dev>=1.81|libboost1.83-dev|libboost1.81-dev' 'binutils-gold|binutils<2.44')
-    TEST_TOOLS+=("cargo 1.85 cargo>=1.85|cargo-web" "rustc 1.85 rustc>=1.85|rustc-web")
     if command -v bazel >/dev/null && ! dpkg-query -s bazel-bootstrap &>/dev/null; then BAZEL=(); fi # such as Bazelisk
     ;;
 esac
 
 POLICY=/usr/sbin/policy-rc.d
 POLICY_MARK='# made by tools/setup.sh of dunlin for the time of one installation'
-
-version_of() { # command -> 1.19.8
-  case $1 in
-    go) GOTOOLCHAIN=local go version ;;
-    *) "$1" --version ;;
-  esac 2>/dev/null | grep -oE '[0-9]+(\.[0-9]+)+' | head -1
-}
-tools_wanted() { # the packages of TEST_TOOLS that the machine has no other way to
-  local tool
-  for tool in "${TEST_TOOLS[@]}"; do
-    # shellcheck disable=SC2086
-    set -- $tool
-    command -v "$1" >/dev/null && [ "$(printf '%s\n' "$2" "$(version_of "$1")" | sort -V | head -1)" = "$2" ] && continue
-    echo "$3>=$2"
-  done
-}
 
 requirements_of() {
   local group
@@ -90,18 +64,18 @@ requirements_of() {
       build) printf '%s\n' "${BUILD[@]}" "${BAZEL[@]}" ;;
       run) printf '%s\n' "${RUN[@]}" ;;
       rocketmq) printf '%s\n' "${ROCKETMQ[@]}" ;;
-      python) printf '%s\n' "${PYTHON[@]}" ;;
+      python) echo +python ;;
       postgresql) echo "$POSTGRESQL" ;;
       dev) printf '%s\n' "${DEV[@]}" ;;
-      patroni) printf '%s\n' "$POSTGRESQL" etcd-server python3-venv ;;
+      patroni) printf '%s\n' "$POSTGRESQL" etcd-server +python ;;
       test) requirements_of e2e lint sanitize servers clients ;;
       e2e) printf '%s\n' "${E2E[@]}" ;;
       lint) printf '%s\n' "${LINT[@]}" ;;
-      sanitize) printf '%s\n' "${SANITIZE[@]}" ;;
+      sanitize | fuzz) printf '%s\n' "${SANITIZE[@]}" ;;
       servers) printf '%s\n' "${SERVERS[@]}" ;;
-      clients) printf '%s\n' libmosquitto-dev libmbedtls-dev libpaho-mqtt-dev && tools_wanted ;;
+      clients) printf '%s\n' "${CLIENTS[@]}" ;;
       container) echo socat ;;
-      fuzz) printf '%s\n' "${FUZZ[@]}" ;;
+      released) echo g++ ;;
       package) printf '%s\n' "${PACKAGE[@]}" ;;
       kubernetes) printf '%s\n' "${KUBERNETES[@]}" ;;
       *) fail "unknown group '$group' (the top of tools/setup.sh lists the groups)" ;;
@@ -180,6 +154,9 @@ apt_install() { # packages...
 
 [ $# -gt 0 ] || set -- build
 wanted=$(requirements_of "$@" | sort -u)
+# shellcheck disable=SC2046
+tools/toolchains.sh $(sed -n 's/^+//p' <<<"$wanted")
+wanted=$(sed '/^+/d' <<<"$wanted")
 missing=$(missing_of "$wanted")
 [ -n "$missing" ] || exit 0
 

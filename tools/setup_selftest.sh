@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tests how tools/setup.sh chooses packages on a derivative of Debian, with substitutes for apt, dpkg-query and sudo.
+# Tests how tools/setup.sh chooses packages on a derivative of Debian, with substitutes for apt, dpkg-query, sudo and g++.
 set -euo pipefail
 . tools/lib.sh
 unset SETUP_DEBIAN
@@ -14,6 +14,7 @@ for offer in $OFFERS; do offers[${offer%=*}]=${offer#*=}; done
 arguments=$*
 case ${0##*/}:$* in
   id:*) echo 1000 ;; # so that every change of the system goes to sudo
+  g++:*) echo "$GCC" ;;
   dpkg-query:*) cat "$work/installed" ;;
   apt-cache:*) for name in ${arguments#*policy}; do printf '%s:\n  Candidate: %s\n' "$name" "${offers[$name]-99999999}"; done ;;
   sudo:tee*) cat ;;
@@ -21,22 +22,28 @@ case ${0##*/}:$* in
 esac
 S
 chmod +x "$work/substitute"
-for name in id dpkg-query apt-cache sudo; do ln -s substitute "$work/$name"; done
+for name in id dpkg-query apt-cache sudo g++; do ln -s substitute "$work/$name"; done
 : >"$work/installed"
 has() { [[ $said == *"$1"* ]] || fail "expected '$1' in: $said"; }
 
-export OFFERS='g++=4:11.2.0-1 libcjose-dev=(none) libcaf-dev=1.0.2-1'
+export GCC=12.2.0 OFFERS=
+if said=$(tools/setup.sh 2>&1); then fail "accepted: GCC $GCC"; fi
+has 'gcc 16: the PATH has 12.2.0'
+has 'tools/toolchains.sh --install gcc'
+[ ! -s "$work/installed" ]
+
+GCC=16.1.0 OFFERS='libssl-dev=1:1.1.1-1 libcjose-dev=(none) libcaf-dev=1.0.2-1'
 if said=$(tools/setup.sh 2>&1); then fail "accepted: $OFFERS"; fi
-has 'g++>=12: apt offers 11.2.0-1'
+has 'libssl-dev>=3: apt offers 1.1.1-1'
 has 'libcjose-dev: apt offers no such package'
 has 'libcaf-dev<0.18: apt offers 1.0.2-1'
 [ ! -s "$work/installed" ]
 
-OFFERS='g++=4:13.2.0-7 libboost-dev=1.74.0.3 binutils-gold=(none) binutils=2.42-4'
-echo 'installed g++ 4:11.2.0-1' >"$work/installed"
+OFFERS='libssl-dev=1:3.0.13-7 libboost-dev=1.74.0.3 binutils-gold=(none) binutils=2.42-4'
+echo 'installed libssl-dev 1:1.1.1-1' >"$work/installed"
 said=$(tools/setup.sh 2>&1) || fail "$said"
 has untested
-grep -q 'g++ 4:13' "$work/installed"
+grep -q 'libssl-dev 1:3' "$work/installed"
 [ "$(grep -oE '(binutils|libboost)[^ ]*' "$work/installed" | paste -sd' ')" = 'binutils libboost1.83-dev' ]
 
 said=$(tools/setup.sh 2>&1)

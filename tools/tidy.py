@@ -128,7 +128,7 @@ def check_mode_independence(name: str, lines: list[str]) -> None:
 def check_atomic_pointers(name: str, lines: list[str]) -> None:
     for number, line in enumerate(lines, 1):
         if re.search(r"atomic<std::(shared|weak)_ptr<", line):
-            faults.append(f"{name}:{number}: has a data race in GCC 12: use base/locked_ptr.hpp")
+            faults.append(f"{name}:{number}: has a data race in libstdc++: use base/locked_ptr.hpp")
 
 
 def check_classes(names: list[str]) -> None:

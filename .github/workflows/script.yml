@@ -35,6 +35,7 @@ jobs:
           restore-keys: ${{ inputs.name }}-
       - uses: mamba-org/setup-micromamba@v2
         with: {init-shell: none}
+      - run: tools/toolchains.sh --install gcc python java maven node go rust
       - name: ${{ inputs.command }}
         run: bash -c "$COMMAND"
         env:

@@ -10,9 +10,8 @@
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.." || exit 1
 . tools/lib.sh
-llvm=14
-[ "$(debian_release)" = 12 ] || llvm=19
-fuzz=(--config=fuzz "--repo_env=CC=clang-$llvm")
+llvm=22
+fuzz=(--config=fuzz)
 
 # The files that a target is about, as arguments of llvm-cov.
 files_of() { # target

@@ -1,4 +1,4 @@
-load(":cc.bzl", "dunlin_groups")
+load(":cc.bzl", "HEADER_COPTS", "dunlin_groups")
 load(":precompiled_header.bzl", "precompiled_header")
 
 package(default_visibility = ["//visibility:public"])
@@ -60,13 +60,14 @@ COMMON_HEADERS = [
 
 precompiled_header(
     name = "common",
+    copts = HEADER_COPTS,
     headers = COMMON_HEADERS,
 )
 
 precompiled_header(
     name = "test",
     testonly = True,
-    copts = ["-O0"],
+    copts = HEADER_COPTS + ["-O0"],
     headers = COMMON_HEADERS + ["gmock/gmock.h"],
 )
 

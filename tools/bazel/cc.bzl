@@ -7,13 +7,17 @@ further, and compiles the libraries of each group in groups.bzl as one file.
 `--define=separate=all` does so for every folder. Both turn off the groups and their options, so do not benchmark such a build.
 """
 
-load("@installed_libraries//:check.bzl", "COMPILER")
+load("@installed_libraries//:check.bzl", "COMPILER", "CPU")
 load(":groups.bzl", "GROUPS")
 
-# Those of Debian 12 and 13. Another compiler's new warning should not stop a build.
-_TESTED_COMPILERS = ["gcc 12", "gcc 14", "clang 14", "clang 19"]
+# A later compiler's new warning should not stop a build.
+_TESTED_COMPILERS = ["gcc 16", "clang 22"]
 
-COPTS = ["-Wall", "-Wextra"] + (["-Werror"] if COMPILER in _TESTED_COMPILERS else []) + [
+# Also for the precompiled headers. Debian's Abseil includes <ciso646>, which warns. GCC rejects a precompiled header if the second
+# option differs, and sets it only with -O2. Below that, it has no effect.
+HEADER_COPTS = ["-Wno-cpp"] + (["-munroll-only-small-loops"] if COMPILER.startswith("gcc") and CPU == "x86_64" else [])
+
+COPTS = HEADER_COPTS + ["-Wall", "-Wextra"] + (["-Werror"] if COMPILER in _TESTED_COMPILERS else []) + [
     "-Wnon-virtual-dtor",
     "-Wno-unused-parameter",
     "-Wno-subobject-linkage",  # it takes the parts of _as_one() for headers

@@ -15,7 +15,7 @@ def _include(name):
     line = "#include <%s>\n" % name
 
     # GCC forgets the diagnostic pragmas of a precompiled header, and Debian 13's hash tables need theirs.
-    return "#if __GNUC__ < 13\n%s#endif\n" % line if "flat_hash" in name else line
+    return "#ifdef __clang__\n%s#endif\n" % line if "flat_hash" in name else line
 
 def _precompiled_header(ctx):
     toolchain = ctx.attr._cc_toolchain[cc_common.CcToolchainInfo]

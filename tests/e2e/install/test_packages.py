@@ -133,7 +133,9 @@ def check_licenses(folder, libraries):
     """Also of what ldd does not show: an archive, header-only libraries and glibc."""
     names = {file.name.removesuffix(".gz") for file in folder.iterdir() if file.stat().st_size}
     installed = Path("/usr/lib", run("gcc", "-print-multiarch").strip())
-    files = [str((installed / library.name).resolve()) for library in libraries]
+    debians = {library.name for library in libraries} - {"libstdc++.so.6", "libgcc_s.so.1"}
+    files = [str((installed / name).resolve()) for name in debians]
+    assert "GCC RUNTIME LIBRARY EXCEPTION" in (folder / "gcc").read_text()
     found = subprocess.getoutput("dpkg-query -S " + " ".join(f"{f} {f[4:]}" for f in files))
     owners = re.findall(r"^(\S+): /", found, re.M)
     assert len(owners) >= len(files) > 50

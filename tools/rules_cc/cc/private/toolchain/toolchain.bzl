@@ -37,7 +37,7 @@ def _toolchain_config(ctx):
         target_cpu = "local",
         target_libc = "local",
         compiler = "clang" if "clang" in ctx.attr.compiler else "gcc",
-        cxx_builtin_include_directories = ["/usr"],
+        cxx_builtin_include_directories = ["/"],  # the compiler may be anywhere
         tool_paths = [struct(type_name = "tool_path", name = name, path = path) for name, path in tools.items()],
         features = [
             _feature("default_compile_flags", ["c-compile", "c++-compile"], [_flags(compile_flags)]),
