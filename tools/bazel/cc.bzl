@@ -13,9 +13,8 @@ load(":groups.bzl", "GROUPS")
 # A later compiler's new warning should not stop a build.
 _TESTED_COMPILERS = ["gcc 16", "clang 22"]
 
-# Also for the precompiled headers. Debian's Abseil includes <ciso646>, which warns. GCC rejects a precompiled header if the second
-# option differs, and sets it only with -O2. Below that, it has no effect.
-HEADER_COPTS = ["-Wno-cpp"] + (["-munroll-only-small-loops"] if COMPILER.startswith("gcc") and CPU == "x86_64" else [])
+# Also for the precompiled headers. Debian's Abseil includes <ciso646>, which warns.
+HEADER_COPTS = ["-Wno-cpp"]
 
 COPTS = HEADER_COPTS + ["-Wall", "-Wextra"] + (["-Werror"] if COMPILER in _TESTED_COMPILERS else []) + [
     "-Wnon-virtual-dtor",
@@ -26,11 +25,14 @@ COPTS = HEADER_COPTS + ["-Wall", "-Wextra"] + (["-Werror"] if COMPILER in _TESTE
 def _if_optimized(values, otherwise = []):
     return select({"//tools/bazel:optimized": values, "//conditions:default": otherwise})
 
+# GCC ignores a precompiled header if these options differ, which -O2 implies. They do not change the code of lower levels.
+_AS_PRECOMPILED = ["-munroll-only-small-loops", "-mvzeroupper"] if COMPILER.startswith("gcc") and CPU == "x86_64" else []
+
 # For code that is not on the path of a message: it compiles faster.
-COLD = _if_optimized(["-O1"])
+COLD = _if_optimized(["-O1"] + _AS_PRECOMPILED)
 
 # For code that serves operators, or mostly calls libraries: it compiles faster still.
-RARE = _if_optimized(["-Og"])
+RARE = _if_optimized(["-Og"] + _AS_PRECOMPILED)
 
 def _precompiled(name):
     return ["-include", "$(GENDIR)/tools/bazel/%s.hpp" % name]
