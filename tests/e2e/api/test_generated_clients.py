@@ -61,7 +61,7 @@ def test_a_generated_client_reads_exact_values(language, java_tools, make_node, 
     if language == "go":
         run(*generate, "-o", "client", "--additional-properties=withGoMod=false", folder=tmp_path)
         shutil.copy(PROGRAMS / "main.go", tmp_path)
-        (tmp_path / "go.mod").write_text("module example.org/dunlin\n\ngo 1.19\n")
+        (tmp_path / "go.mod").write_text("module example.org/dunlin\n\ngo 1.27\n")
         command = ["go", "run", "-buildvcs=false", "-trimpath", "."]
         variables = {"GOTOOLCHAIN": "local", "CGO_ENABLED": "0"}
     else:

@@ -12,40 +12,40 @@ fail() {
   echo "fetch.sh: $*" >&2
   exit 1
 }
-need() { # command package
-  command -v "$1" >/dev/null || fail "$1 is missing: tools/setup.sh test (Debian's package $2)"
+need() { # command
+  command -v "$1" >/dev/null || fail "$1 is missing: tools/setup.sh clients"
 }
 
 install_with_npm() { # client, folder to build in
-  need npm npm
+  need npm
   cp "$1/package.json" "$1/package-lock.json" "$2"
-  (cd "$2" && npm ci --ignore-scripts --omit=dev --no-audit --no-fund --fetch-retries=5)
+  (cd "$2" && npm ci --engine-strict --ignore-scripts --omit=dev --no-audit --no-fund --fetch-retries=5)
 }
 build_mqttjs() { install_with_npm mqttjs "$1"; }
 build_nodered() { install_with_npm nodered "$1"; }
 build_autopaho() {
-  need go golang-go
+  need go
   (cd autopaho && GOTOOLCHAIN=local GOFLAGS=-buildvcs=false go build -trimpath -o "$1/driver" .)
 }
 build_hivemq() {
-  need mvn maven
-  need javac default-jdk-headless
+  need mvn
+  need javac
   mvn -B -q -f hivemq/pom.xml -DincludeScope=runtime -DoutputDirectory="$1/lib" dependency:copy-dependencies
-  javac -nowarn -Xlint:none -proc:none -d "$1" -cp "$1/lib/*" hivemq/Driver.java
+  javac --release 25 -nowarn -Xlint:none -proc:none -d "$1" -cp "$1/lib/*" hivemq/Driver.java
 }
 build_rumqttc() {
-  need cargo cargo-web
+  need cargo
   CARGO_TARGET_DIR="$1/target" CARGO_NET_RETRY=5 cargo build --quiet --locked --manifest-path rumqttc/Cargo.toml
   mv "$1/target/debug/rumqttc-driver" "$1/driver"
   rm -rf "$1/target"
 }
 build_devices() {
-  need go golang-go
-  need mvn maven
-  need javac default-jdk-headless
+  need go
+  need mvn
+  need javac
   (cd devices && GOTOOLCHAIN=local GOFLAGS=-buildvcs=false go build -trimpath -o "$1/device" .)
   mvn -B -q -f devices/pom.xml -DincludeScope=runtime -DoutputDirectory="$1/lib" dependency:copy-dependencies
-  javac -nowarn -Xlint:none -proc:none -d "$1" -cp "$1/lib/*" devices/*.java
+  javac --release 25 -nowarn -Xlint:none -proc:none -d "$1" -cp "$1/lib/*" devices/*.java
 }
 
 path_of() {

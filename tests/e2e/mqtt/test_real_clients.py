@@ -233,8 +233,7 @@ def test_retained_messages(client, broker, uid):
     p.publish_acked(f"{uid}/theirs", "kept too", 1, retain=True)
     c.subscribe(f"{uid}/theirs", 1)
     m = c.get()
-    # paho.golang 0.11 does not read the RETAIN flag of what comes.
-    assert (m.payload, m.retain) == ("kept too", client.name != "autopaho")
+    assert (m.payload, m.retain) == ("kept too", True)
     c.publish(f"{uid}/mine", "", 1, retain=True)
     assert s.take().payload == b""
     again = Wire.open(broker.port, f"{uid}r", 5)

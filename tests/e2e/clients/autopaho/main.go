@@ -1,5 +1,4 @@
 // Eclipse Paho's autopaho (MQTT 5) driven by lines on standard input. See ../README.md.
-// The version is the newest one that builds with Debian 12's Go 1.19.
 package main
 
 import (
@@ -68,16 +67,18 @@ func onMessage(name string, m *paho.Publish) {
 }
 
 func connect(c url.Values) (url.Values, error) {
-	server, err := url.Parse(strings.Replace(c.Get("url"), "mqtt://", "tcp://", 1))
+	server, err := url.Parse(c.Get("url"))
 	if err != nil {
 		return nil, err
 	}
 	name, up, failed := c.Get("c"), make(chan bool, 1), make(chan error, 1)
 	cfg := autopaho.ClientConfig{
-		BrokerUrls:        []*url.URL{server},
-		KeepAlive:         60,
-		ConnectRetryDelay: 100 * time.Millisecond,
-		OnConnectionUp:    func(_ *autopaho.ConnectionManager, a *paho.Connack) { up <- a.SessionPresent },
+		ServerUrls:                    []*url.URL{server},
+		KeepAlive:                     60,
+		CleanStartOnInitialConnection: c.Get("clean") == "1",
+		SessionExpiryInterval:         uint32(number(c, "session_expiry")),
+		ReconnectBackoff:              autopaho.NewConstantBackoff(100 * time.Millisecond),
+		OnConnectionUp:                func(_ *autopaho.ConnectionManager, a *paho.Connack) { up <- a.SessionPresent },
 		OnConnectError: func(e error) {
 			select {
 			case failed <- e:
@@ -86,20 +87,16 @@ func connect(c url.Values) (url.Values, error) {
 		},
 		ClientConfig: paho.ClientConfig{
 			ClientID: c.Get("id"),
-			Router:   paho.NewSingleHandlerRouter(func(m *paho.Publish) { onMessage(name, m) }),
+			OnPublishReceived: []func(paho.PublishReceived) (bool, error){func(r paho.PublishReceived) (bool, error) {
+				onMessage(name, r.Packet)
+				return true, nil
+			}},
 		},
 	}
 	if c.Has("will_topic") {
-		cfg.SetWillMessage(c.Get("will_topic"), []byte(c.Get("will_payload")), byte(number(c, "will_qos")), false)
+		cfg.WillMessage = &paho.WillMessage{Topic: c.Get("will_topic"), Payload: []byte(c.Get("will_payload")),
+			QoS: byte(number(c, "will_qos"))}
 	}
-	cfg.SetConnectPacketConfigurator(func(p *paho.Connect) *paho.Connect {
-		p.CleanStart = c.Get("clean") == "1"
-		if c.Has("session_expiry") {
-			expiry := uint32(number(c, "session_expiry"))
-			p.Properties = &paho.ConnectProperties{SessionExpiryInterval: &expiry}
-		}
-		return p
-	})
 	ctx, cancel := context.WithCancel(context.Background())
 	manager, err := autopaho.NewConnection(ctx, cfg)
 	if err != nil {
@@ -128,8 +125,7 @@ func publish(ctx context.Context, c url.Values) error {
 		m.Properties.CorrelationData = []byte(c.Get("correlation"))
 	}
 	if c.Has("expiry") {
-		expiry := uint32(number(c, "expiry"))
-		m.Properties.MessageExpiry = &expiry
+		m.Properties.MessageExpiry = new(uint32(number(c, "expiry")))
 	}
 	for _, pair := range c["user"] {
 		key, value, _ := strings.Cut(pair, ":")
@@ -147,8 +143,8 @@ func handle(c url.Values) (url.Values, error) {
 	case "connect":
 		return connect(c)
 	case "subscribe":
-		ack, err := who.manager.Subscribe(ctx, &paho.Subscribe{Subscriptions: map[string]paho.SubscribeOptions{
-			c.Get("filter"): {QoS: byte(number(c, "qos"))}}})
+		ack, err := who.manager.Subscribe(ctx, &paho.Subscribe{Subscriptions: []paho.SubscribeOptions{
+			{Topic: c.Get("filter"), QoS: byte(number(c, "qos"))}}})
 		if err != nil {
 			return nil, err
 		}

@@ -7,8 +7,8 @@
   <version>1</version>
   <packaging>pom</packaging>
   <dependencies>
-    <dependency><groupId>com.hivemq</groupId><artifactId>hivemq-mqtt-client</artifactId><version>1.3.10</version></dependency>
-    <!-- Its WebSocket needs this one. -->
-    <dependency><groupId>io.netty</groupId><artifactId>netty-codec-http</artifactId><version>4.1.127.Final</version></dependency>
+    <dependency><groupId>com.hivemq</groupId><artifactId>hivemq-mqtt-client</artifactId><version>1.4.2</version></dependency>
+    <!-- It adds Netty's HTTP codec, in the version of the client's other Netty modules. -->
+    <dependency><groupId>com.hivemq</groupId><artifactId>hivemq-mqtt-client-websocket</artifactId><version>1.4.2</version><type>pom</type></dependency>
   </dependencies>
 </project>
