@@ -32,7 +32,7 @@ kafka_up() {
 # Downloads the jars with Maven, once.
 kafka_fetch() {
   [ -e "$KAFKA_LIB/.complete" ] && return 0
-  command -v mvn >/dev/null || kafka_fail "mvn is missing: apt-get install maven"
+  command -v mvn >/dev/null || kafka_fail "mvn is missing: tools/setup.sh rocketmq"
   mkdir -p "$KAFKA_CACHE"
   (
     flock 8

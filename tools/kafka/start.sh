@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Starts a local Apache Kafka and waits until it is ready: tools/kafka/start.sh [TOPIC...]
 # The topics are created with 4 partitions each. A running broker is left alone, and a stopped one keeps its data.
-# Needs Java 17 and Maven; env.sh lists the settings.
+# Needs Java 25 and Maven 3.10; env.sh lists the settings.
 set -euo pipefail
 # shellcheck source=tools/kafka/env.sh
 . "$(dirname "${BASH_SOURCE[0]}")/env.sh"

@@ -42,6 +42,8 @@ AUTH=${AUTH:-0}
 RMQ_CERTIFICATE=${RMQ_CERTIFICATE:-}
 RMQ_KEY=${RMQ_KEY:-}
 RMQ_LIB=$RMQ_CACHE/lib-$RMQ_VERSION
+# Netty, RocksDB and fastjson load native code and use sun.misc.Unsafe. Without these options, each JVM warns about that.
+RMQ_JAVA_ACCESS=(--enable-native-access=ALL-UNNAMED --sun-misc-unsafe-memory-access=allow)
 
 rmq_fail() {
   echo "rocketmq: $*" >&2
@@ -60,7 +62,7 @@ rmq_fetch() {
   local pom=$1 to=$2
   shift 2
   [ -e "$to/.complete" ] && return 0
-  command -v mvn >/dev/null || rmq_fail "mvn is missing: apt-get install maven"
+  command -v mvn >/dev/null || rmq_fail "mvn is missing: tools/setup.sh rocketmq"
   mkdir -p "$(dirname "$to")"
   # Two starts at once must not write one directory.
   exec 8>"$to.lock"
@@ -86,14 +88,14 @@ rmq_javac() {
   local to=$1 classpath=$2
   shift 2
   [ -d "$to" ] && return 0
-  command -v javac >/dev/null || rmq_fail "javac is missing: apt-get install openjdk-17-jdk-headless"
+  command -v javac >/dev/null || rmq_fail "javac is missing: tools/setup.sh rocketmq"
   rm -rf "$to.$$" && mkdir -p "$to.$$"
-  javac -nowarn -Xlint:none -proc:none -d "$to.$$" -cp "$classpath" "$@" >&2 || rmq_fail "$* does not compile"
+  javac --release 25 -nowarn -Xlint:none -proc:none -d "$to.$$" -cp "$classpath" "$@" >&2 || rmq_fail "$* does not compile"
   # Another run may have been faster. It never sees a class that is half written.
   mv -T "$to.$$" "$to" 2>/dev/null || rm -rf "$to.$$"
 }
 
 rmq_java_small() {  # java with the flags of a short-lived command
-  java -Xmx128m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:-UsePerfData -Xshare:auto \
+  java "${RMQ_JAVA_ACCESS[@]}" -Xmx128m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:-UsePerfData -Xshare:auto \
     -Djava.net.preferIPv4Stack=true -Duser.home="$RMQ_RUN" -Drocketmq.home.dir="$RMQ_RUN" "$@"
 }

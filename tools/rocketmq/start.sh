@@ -9,7 +9,7 @@
 set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/env.sh"
 case $MODE in local | cluster) ;; *) rmq_fail "MODE is local or cluster, not '$MODE'" ;; esac
-command -v java >/dev/null || rmq_fail "java is missing: apt-get install openjdk-17-jdk-headless maven"
+command -v java >/dev/null || rmq_fail "java is missing: tools/setup.sh rocketmq"
 mkdir -p "$RMQ_RUN"/{conf,store,pid,log,tmp}
 rmq_fetch "$RMQ_HERE/pom.xml" "$RMQ_LIB" -Drocketmq.version="$RMQ_VERSION"
 
@@ -114,7 +114,7 @@ C
 JAVA_OPTIONS=(-XX:+UseSerialGC -XX:ReservedCodeCacheSize=96m -XX:MaxMetaspaceSize=160m -XX:-UsePerfData
   -Djava.net.preferIPv4Stack=true -Duser.home="$RMQ_RUN" -Drocketmq.home.dir="$RMQ_RUN" -Djava.io.tmpdir="$RMQ_RUN/tmp"
   -Dio.netty.allocator.numHeapArenas=1 -Dio.netty.allocator.numDirectArenas=1
-  --add-opens=java.base/java.nio=ALL-UNNAMED --add-opens=java.base/sun.nio.ch=ALL-UNNAMED)
+  --add-opens=java.base/java.nio=ALL-UNNAMED --add-opens=java.base/sun.nio.ch=ALL-UNNAMED "${RMQ_JAVA_ACCESS[@]}")
 
 # A start that fails leaves nothing behind that it has started itself.
 LAUNCHED=()

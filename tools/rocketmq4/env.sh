@@ -18,7 +18,7 @@ RMQ4_LIB=$RMQ_CACHE/lib4-$(cksum <"$RMQ4_HERE/pom.xml" | cut -d' ' -f1)
 RMQ4_SHIM=$RMQ_CACHE/loopback_bind4.so
 RMQ4_CLIENTS=("$RMQ4_HERE"/../../tests/e2e/java/{Common,RemotingConsume,RemotingSend}.java)
 RMQ4_CLASSES=$RMQ4_LIB-classes-$(cat "${RMQ4_CLIENTS[@]}" | cksum | cut -d' ' -f1)
-RMQ4_JAVA=(java -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:-UsePerfData -Djava.net.preferIPv4Stack=true
+RMQ4_JAVA=(java "${RMQ_JAVA_ACCESS[@]}" -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:-UsePerfData -Djava.net.preferIPv4Stack=true
   -Duser.home="$RMQ4_RUN" -Drocketmq.home.dir="$RMQ4_RUN" -cp "$RMQ4_CLASSES:$RMQ4_LIB/*")
 
 rmq4_up() { # namesrv or broker: whether the recorded process runs; its pid may belong to something else by now

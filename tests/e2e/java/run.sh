@@ -29,5 +29,5 @@ case $CLASS in
   *) DEFAULT=(--namesrv "127.0.0.1:$RMQ_NAMESRV_PORT") ;;
 esac
 # Later options win. The clients write their logs below user.home.
-exec java -Xmx192m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:-UsePerfData -Djava.net.preferIPv4Stack=true \
+exec java "${RMQ_JAVA_ACCESS[@]}" -Xmx192m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:-UsePerfData -Djava.net.preferIPv4Stack=true \
   -Duser.home="$RMQ_CACHE/clients-home" -cp "$CLASSES:$LIB/*" "$CLASS" "${DEFAULT[@]}" "$@"
