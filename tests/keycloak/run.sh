@@ -4,7 +4,7 @@
 set -euo pipefail
 program=$(realpath "$1")
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
-version=26.4.7
+version=26.7.3
 cache=${DUNLIN_CACHE:-$HOME/.cache/dunlin}/keycloak
 home=$cache/keycloak-$version
 if [ ! -e "$home/.ready" ]; then
