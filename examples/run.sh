@@ -92,10 +92,10 @@ install_python() {
   "$PYTHON" -m pip install --quiet --disable-pip-version-check -r "$folder/requirements.txt" -c tests/e2e/requirements.txt
 }
 
-MQTT_JS=5.14.1
+MQTT_JS=5.18.1
 install_mqtt_js() {
   [ ! -e "$cache/mqtt-$MQTT_JS.tgz" ] || return 0
-  command -v npm >/dev/null || fail "this example needs npm to download MQTT.js: apt install npm"
+  command -v npm >/dev/null || fail "this example needs npm to download MQTT.js: tools/toolchains.sh node"
   mkdir -p "$cache"
   npm pack --silent --pack-destination "$work" "mqtt@$MQTT_JS" >/dev/null
   mv "$work/mqtt-$MQTT_JS.tgz" "$cache/"
