@@ -41,14 +41,14 @@ begin rocketmq 3000
 RMQ_VERSION=$(sed -n 's/^ *newTag: //p' k8s/components/rocketmq/kustomization.yaml)
 . tools/rocketmq/env.sh
 rmq_fetch tools/rocketmq/pom.xml "$RMQ_LIB" -Drocketmq.version="$RMQ_VERSION"
-java=$(realpath /usr/bin/java)
+java=$(realpath "$(command -v java)")
 add "$java" "${java%/bin/java}"/{lib,conf}
 add /lib/"$(gcc -print-multiarch)"/lib{crypt,dl,pthread,rt}.so.[0-9] # for the native libraries in the jars
 cp -r "$RMQ_LIB" "$root$home/lib"
 for program in mqnamesrv:namesrv.NamesrvStartup mqbroker:broker.BrokerStartup mqproxy:proxy.ProxyStartup mqadmin:tools.command.MQAdminStartup; do
   cat >"$root$home/${program%:*}" <<S
 export ROCKETMQ_HOME=$home
-exec java \$JAVA_OPT_EXT -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:-UsePerfData -Djava.io.tmpdir=$home \\
+exec java \$JAVA_OPT_EXT ${RMQ_JAVA_ACCESS[*]} -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:-UsePerfData -Djava.io.tmpdir=$home \\
   --add-opens=java.base/java.nio=ALL-UNNAMED --add-opens=java.base/sun.nio.ch=ALL-UNNAMED -cp 'lib/*' org.apache.rocketmq.${program#*:} "\$@"
 S
 done

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds Kubernetes 1.34 and etcd from their Go modules into one program, and Helm beside it: tests/k8s/local/build.sh
-# The first build takes about 13 minutes of processor time, and the next ones some seconds. Go 1.21 or newer fetches the version that it needs.
+# The first build takes about 13 minutes of processor time, and the next ones some seconds. It needs Go 1.27.
 #   K8S_PROGRAMS  a folder that has these programs already; then only our own small parts are built
 #   GO_JOBS       packages that are compiled at the same time (default: one for each core)
 set -euo pipefail

@@ -1,7 +1,8 @@
 module kubernetes
 
-go 1.24.0
+go 1.27
 
+// The settings with which Kubernetes 1.34 is released.
 godebug default=go1.24
 
 require (
