@@ -84,11 +84,11 @@ start_postgresql() {
 
 install_python() {
   [ -z "${PYTHON-}" ] || return 0
-  PYTHON=$cache/$example/bin/python
-  if [ ! -x "$cache/$example/bin/pip" ]; then
-    python3 -c 'import ensurepip' 2>/dev/null || tools/setup.sh python
-    python3 -m venv "$cache/$example"
-  fi
+  local python venv
+  python=$(tools/python.sh)
+  venv=$cache/$example-$(<.python-version)
+  PYTHON=$venv/bin/python
+  [ -x "$venv/bin/pip" ] || "$python" -m venv "$venv"
   "$PYTHON" -m pip install --quiet --disable-pip-version-check -r "$folder/requirements.txt" -c tests/e2e/requirements.txt
 }
 
@@ -117,7 +117,8 @@ run_chat() {
 }
 
 run_messenger() {
-  local port=${WEB_PORT:-8000} push=127.0.0.1:${PUSH_PORT:-8001} python=${PYTHON:-python3} secret
+  local port=${WEB_PORT:-8000} push=127.0.0.1:${PUSH_PORT:-8001} python secret
+  python=${PYTHON:-$(tools/python.sh)}
   secret=$(sed -n 's/^ *secret: //p' "$folder/dunlin.yaml")
   make_site
   start_node --set "connectors.0.webhook.url=http://127.0.0.1:$port/webhook"

@@ -41,6 +41,7 @@ fetch_for() { # part: its packages of Python, Node, Go, Rust and Java
     mqtt | main-job) tests/e2e/venv.sh --minimal ;;
     *) tests/e2e/venv.sh ;;
   esac || return
+  [[ ${PACKAGES[$1]-} != *servers* ]] || tests/e2e/collector.sh || return
   case $1 in
     main-job) fetch_rocketmq ;;
     clients)

@@ -84,11 +84,9 @@ def ruff() -> Findings:
 def mypy() -> Findings:
     sources = [name for name in files("*.py") if not name.startswith("tests/")]
     form = r"(?P<file>[^:]+):.* error: .*\[(?P<check>[a-z-]+)\]$"
-    return run(
-        python_module("mypy", "--strict", "--allow-untyped-calls", "--no-error-summary"),
-        sources,
-        form,
-    )
+    version = (ROOT / ".python-version").read_text().strip()
+    options = "--strict", "--allow-untyped-calls", "--no-error-summary"
+    return run(python_module("mypy", f"--python-version={version}", *options), sources, form)
 
 
 def new_lines() -> Changes:

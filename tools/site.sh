@@ -7,16 +7,15 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 case ${1-} in -h | --help) sed -n '2,5s/^# //p' "$0"; exit 0 ;; esac
 
-python=/usr/bin/python3
-[ -x $python ] || python=python3
-key=$( (cat tools/site_requirements.txt; $python --version) | sha256sum | cut -c1-16)
+python=$(tools/python.sh)
+key=$( (cat tools/site_requirements.txt; "$python" --version) | sha256sum | cut -c1-16)
 venv=${DUNLIN_CACHE:-$HOME/.cache/dunlin}/site/$key
 mkdir -p "$(dirname "$venv")"
 (
   flock 9
   [ ! -e "$venv/.complete" ] || exit 0
   rm -rf "$venv"
-  $python -m venv "$venv"
+  "$python" -m venv "$venv"
   "$venv/bin/pip" install --quiet --disable-pip-version-check --retries 5 -r tools/site_requirements.txt
   touch "$venv/.complete"
 ) 9>"$venv.lock"

@@ -25,7 +25,7 @@ def on_connect(client: mqtt.Client, _data: Any, _flags: Any, reason: Any, _more:
         client.subscribe(f"lamps/{lamp}/set/+", qos=1)
 
 
-def execute(payload: bytes) -> dict[str, Any]:
+def execute(payload: bytes | bytearray) -> dict[str, Any]:
     try:
         brightness = json.loads(payload)["brightness"]
     except (ValueError, TypeError, KeyError):

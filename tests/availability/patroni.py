@@ -26,6 +26,14 @@ def programs():
     return max(Path("/usr/lib/postgresql").glob("*/bin"), key=lambda p: int(p.parent.name))
 
 
+def interpreter():
+    """The Python of .python-version. Patroni's user must be able to run it."""
+    python = subprocess.check_output([HERE.parents[1] / "tools/python.sh"], text=True).strip()
+    if subprocess.run(["test", "-x", python], **OWNER).returncode:
+        raise RuntimeError(f"the user postgres cannot run {python}: install Python outside /root")
+    return python
+
+
 def settings_of_the_manual():
     return yaml.safe_load(re.search(r"```yaml\n(# Patroni.*?)```", MANUAL.read_text(), re.S)[1])
 
@@ -63,7 +71,7 @@ class Patroni:
 
     def start(self):
         venv = self.folder / "venv"
-        subprocess.run(["/usr/bin/python3", "-m", "venv", venv], check=True, umask=0o022)
+        subprocess.run([interpreter(), "-m", "venv", venv], check=True, umask=0o022)
         install = [venv / "bin/pip", "install", "--quiet", "--disable-pip-version-check"]
         subprocess.run([*install, "-r", HERE / "requirements.txt"], check=True, umask=0o022)
         clients, peers = (f"http://127.0.0.1:{p}" for p in (self.etcd_port, self.etcd_peer_port))

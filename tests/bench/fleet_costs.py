@@ -59,7 +59,7 @@ class Partner:
             if first >> 4 == packet_type:
                 return body
 
-    def send_to(self, other: "Partner") -> None:
+    def send_to(self, other: Partner) -> None:
         self.number = self.number % 65535 + 1
         publish = b"\x32\x45\0\1" + other.name + self.number.to_bytes(2) + bytes(64)
         self.tls.sendall(self.puback + publish)
@@ -118,7 +118,7 @@ class Bench:
         self.node = Dunlin(program, Path(self.folder.name), config)
 
     @contextlib.contextmanager
-    def running(self) -> Iterator["Bench"]:
+    def running(self) -> Iterator[Bench]:
         with self.folder:
             os.sched_setaffinity(0, CORES[:1])
             self.node.launch_only()

@@ -47,7 +47,7 @@ def cpu_by_role(system: System) -> Figures:
     return {role: cpu_seconds(pids) for role, pids in system.processes().items()}
 
 
-def start_load(ports: list[int], arguments: str) -> "subprocess.Popen[bytes]":
+def start_load(ports: list[int], arguments: str) -> subprocess.Popen[bytes]:
     """Unless `arguments` names them, the topics and client IDs are new."""
     command = [str(LOAD), *arguments.split()]
     for option, value in {"--payload": "100", "--topic": os.urandom(3).hex()}.items():
@@ -60,7 +60,7 @@ def start_load(ports: list[int], arguments: str) -> "subprocess.Popen[bytes]":
     return subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
 
 
-def result_of(load: "subprocess.Popen[bytes]") -> dict[str, Any]:
+def result_of(load: subprocess.Popen[bytes]) -> dict[str, Any]:
     """Is stricter than the exit code, which excuses duplicates at QoS 1 and a node that ends."""
     output, report = load.communicate()
     if not output:

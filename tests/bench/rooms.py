@@ -48,7 +48,7 @@ class Bench:
         self.database, self.ports, self.seconds = database, ports, seconds
 
     @contextlib.contextmanager
-    def started(self, arguments: str) -> Iterator["subprocess.Popen[bytes]"]:
+    def started(self, arguments: str) -> Iterator[subprocess.Popen[bytes]]:
         targets = ",".join(f"127.0.0.1:{port}" for port in self.ports)
         common = f"--target {targets} --qos 1 --payload 100 --persistent --keep-sessions --quiet"
         common += " --setup-max 180 --drain-max 120 --json -"
@@ -60,7 +60,7 @@ class Bench:
                 process.kill()
 
     @staticmethod
-    def result(process: "subprocess.Popen[bytes]") -> dict[str, Any]:
+    def result(process: subprocess.Popen[bytes]) -> dict[str, Any]:
         output, errors = process.communicate()
         if process.returncode != 0:
             sys.exit(f"dunlin-load has failed: {errors.decode()}")

@@ -105,7 +105,7 @@ def fill(program, path):
 
 def check(program, path):
     with tarfile.open(path) as archive, tempfile.TemporaryDirectory() as work:
-        archive.extractall(work)
+        archive.extractall(work, filter="tar")  # the default drops the folders' modes
         results = {
             ending: run(node(program, f"{work}/{ending}", **SETTINGS), lambda: list(faults()))
             for ending in ("stop", "kill")

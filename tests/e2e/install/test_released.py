@@ -56,7 +56,7 @@ def data_directories():
 @pytest.mark.parametrize("name, folder", list(data_directories()))
 def test_a_data_directory_of_a_release_is_opened(dunlin_bin, tmp_path, name, folder):
     with tarfile.open(RELEASES / name) as archive:
-        archive.extractall(tmp_path)
+        archive.extractall(tmp_path, filter="tar")  # the default drops the folders' modes
     run(CHECKERS.get(folder.split("-")[0], "open.py"), dunlin_bin, tmp_path / folder)
 
 

@@ -47,7 +47,7 @@ class Checkout:
         self.path = folder / "checkout"
         for name in ("examples", "proto", "tools", "tests/e2e/java"):
             shutil.copytree(ROOT / name, self.path / name)
-        for name in ("run.sh", ".gitignore"):
+        for name in ("run.sh", ".gitignore", ".python-version"):
             shutil.copy(ROOT / name, self.path)
         self.git("init")
         self.git("add", ".")

@@ -2,9 +2,9 @@
 
 import gzip
 import secrets
+import subprocess
 import threading
 from http.server import BaseHTTPRequestHandler, HTTPServer
-from importlib.metadata import distribution
 from pathlib import Path
 from typing import Any
 
@@ -13,6 +13,7 @@ from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTrace
 
 from kit.node import Process, free_ports, port_open, wait_until
 
+FETCH = Path(__file__).resolve().parents[1] / "collector.sh"
 PARENT = "00f067aa0ba902b7"
 
 
@@ -44,7 +45,7 @@ class Collector(Process):
         threading.Thread(target=self.server.serve_forever, args=(0.05,), daemon=True).start()
         self.launch(
             [
-                str(distribution("rotel").locate_file("rotel/rotel-agent")),
+                subprocess.check_output([FETCH], text=True).strip(),
                 "start",
                 "--otlp-exporter-protocol=http",
                 f"--otlp-http-endpoint=127.0.0.1:{http}",

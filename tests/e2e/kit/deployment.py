@@ -76,7 +76,7 @@ class Deployment:
         store = self.database.config() if self.database else {"store": {"sessions": "disk"}}
         return merge(store, config)
 
-    def __enter__(self) -> "Deployment":
+    def __enter__(self) -> Deployment:
         return self
 
     def __exit__(self, *_) -> None:

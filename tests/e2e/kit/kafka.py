@@ -10,7 +10,6 @@ import subprocess
 from pathlib import Path
 
 from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer, TopicPartition
-from kafka.admin import NewTopic
 
 from kit.certificates import Authority
 from kit.java_clients import QUICK_JAVA
@@ -89,16 +88,9 @@ class Kafka:
     def topic(self, name=None, **configs):
         name = name or f"test.topic-{next(self.numbers)}"
         self.admin_client = None  # it fails after Kafka has closed its idle connection
-        self.admin().create_topics(
-            [
-                NewTopic(
-                    name,
-                    PARTITIONS,
-                    1,
-                    topic_configs={k.replace("_", "."): v for k, v in configs.items()},
-                )
-            ]
-        )
+        configs = {k.replace("_", "."): v for k, v in configs.items()}
+        options = {"num_partitions": PARTITIONS, "replication_factor": 1, "configs": configs}
+        self.admin().create_topics({name: options})
         return name
 
     def put(self, topic, values, partition=None, **headers):
@@ -113,7 +105,7 @@ class Kafka:
             sent.get(30)
 
     def group_state(self, group):
-        return self.admin().describe_consumer_groups([group])[0].state
+        return self.admin().describe_groups([group])[group]["group_state"]
 
     def has_positions(self, group):
         """Whether the group g.TOPIC has committed an offset for each partition of the topic."""

@@ -42,7 +42,7 @@ def broker_port() -> int:
 
 
 class RocketMQ4(Broker):
-    def __init__(self, folder: Path, joins: "RocketMQ4 | None" = None):
+    def __init__(self, folder: Path, joins: RocketMQ4 | None = None):
         """joins: the cluster that gets this one as its second broker."""
         super().__init__(broker_port(), joins.name_server if joins else free_ports(1)[0], ADMIN)
         self.processes = ["broker"] if joins else ["namesrv", "broker"]

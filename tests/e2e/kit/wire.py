@@ -299,7 +299,7 @@ class Wire:
             self.socket.settimeout(left)
             try:
                 data = self.socket.recv(1 << 16)
-            except socket.timeout:
+            except TimeoutError:
                 raise Nothing(f"no packet within {timeout or self.timeout} s") from None
             except OSError as e:
                 raise Closed(str(e)) from None

@@ -28,7 +28,6 @@ MINIMAL = """dpkg-query -W -f='${Essential} ${Package}\n' | sed -n 's/^yes //p' 
 INSTALLS = {
     "./run.sh": ["curl", "mosquitto_pub", "mosquitto_sub", "openssl"],
     "./run.sh --rocketmq4": ["java"],
-    "tools/setup.sh python": ["python3"],
 }
 
 
@@ -66,6 +65,11 @@ class Reader:
             if not link.exists() and (program := shutil.which(name, path=os.defpath)):
                 link.symlink_to(program)
 
+    def install_python(self):
+        """The real interpreter, without the libraries of the tests."""
+        for name in ("python3", f"python3.{sys.version_info.minor}"):
+            (self.programs / name).symlink_to(os.path.realpath(sys.executable))
+
     def type(self, line, code=0):
         lines = f". {self.exports}\n{line} && export -p >{self.exports}"
         command = ["timeout", str(HANG_S), "bash", "-c", lines]
@@ -89,6 +93,8 @@ class Reader:
                 assert matches(shown, output), f"{line}\n{output}"
         elif block.language == "sh":
             for line in block.text.splitlines():
+                if line == "tools/setup.sh python":  # it only checks
+                    self.install_python()
                 if line.startswith("./run.sh"):
                     self.start(line, block.introduction)
                 else:

@@ -1,7 +1,6 @@
 """Commands of an operator: clients, retained messages, how the node is, messages over MQTT, completion in the shell."""
 import json
 import subprocess
-import threading
 
 import pytest
 

@@ -8,7 +8,6 @@ import time
 
 import pytest
 from kafka import KafkaConsumer, OffsetAndMetadata, TopicPartition
-from kafka.admin import NewPartitions
 from kafka.partitioner.default import murmur2
 
 from kit.clients import Paho, publish_properties
@@ -233,7 +232,7 @@ def test_an_added_partition_is_read_from_its_beginning(make_node, kafka):
 
     set_paused(True)  # so that the record certainly precedes the assignment
     wait_until(lambda: kafka.group_state(f"g.{topic}") == "Empty", 60, "an empty group")
-    kafka.admin().create_partitions({topic: NewPartitions(PARTITIONS + 1)})
+    kafka.admin().create_partitions({topic: PARTITIONS + 1})
     kafka.producer.close()  # it has cached the number of partitions
     kafka.producer = None
     kafka.put(topic, [b"early"], PARTITIONS)
@@ -277,7 +276,7 @@ def test_a_rule_resumes_and_warns_when_its_offsets_are_gone_or_out_of_range(depl
         pause()
         for partition in range(PARTITIONS):
             kafka.put(topic, [b"unread"], partition)
-        kafka.admin().delete_consumer_groups([group])
+        kafka.admin().delete_groups([group])
         change_rule(node, "down", paused=False)
         assert [m.payload for m in c.get_many(PARTITIONS, 60)] == [b"unread"] * PARTITIONS
         assert "are gone" in await_rule(node, "down", sent=1 + PARTITIONS, lag=0)["lastError"]
@@ -290,7 +289,7 @@ def test_a_rule_resumes_and_warns_when_its_offsets_are_gone_or_out_of_range(depl
     wait_until(lambda: "out of range" in node.log(), what="a warning")
 
     def committed():
-        return kafka.admin().list_consumer_group_offsets(group)[TopicPartition(topic, 0)].offset
+        return kafka.admin().list_group_offsets(group)[group][TopicPartition(topic, 0)].offset
 
     wait_until(lambda: committed() == 2, what="a commit of the lower offset")
 
