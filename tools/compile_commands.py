@@ -37,6 +37,7 @@ def entry(command: list[str]) -> dict[str, object]:
             next(words)
         elif word != "-MD" and not word.startswith(GCC_ONLY):
             kept.append(word)
+    kept += ["-include", "cstdint"]  # which Debian's Abseil lacks
     return {"directory": str(ROOT), "file": command[command.index("-c") + 1], "arguments": kept}
 
 

@@ -153,6 +153,7 @@ def tidy_unit(changed: Changes) -> list[str]:
     """What clang-tidy finds in these lines of files that can be compiled as one."""
     digests = {name: digest(name, lines) for name, lines in changed.items()}  # before any edit
     flags = ["-std=c++23", "-w", "-ferror-limit=0", "-iquote", ".", "-iquote", "bazel-bin"]
+    flags += ["-include", "cstdint"]  # which Debian's Abseil lacks
     flags += ["-DBOOST_ASIO_NO_DEPRECATED", "-DBOOST_ASIO_DISABLE_CONCEPTS"]
     only = json.dumps([{"name": name, "lines": lines} for name, lines in changed.items()])
     command = [TIDY, "--quiet", "--config-file=.clang-tidy", "--header-filter=.*"]
