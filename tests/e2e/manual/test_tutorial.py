@@ -27,7 +27,6 @@ MINIMAL = """dpkg-query -W -f='${Essential} ${Package}\n' | sed -n 's/^yes //p' 
     grep -E '^(/usr)?/bin/.'"""
 INSTALLS = {
     "./run.sh": ["curl", "mosquitto_pub", "mosquitto_sub", "openssl"],
-    "./run.sh --rocketmq4": ["java"],
 }
 
 
@@ -49,6 +48,7 @@ class Reader:
         self.programs, self.exports = script.folder / "programs", script.folder / "exports"
         self.programs.mkdir()
         self.install(["awk", *script.type(MINIMAL).split()])
+        (self.programs / "java").symlink_to(shutil.which("java"))  # a prerequisite, not Debian's
         # The pages run without a network.
         script.type("tools/rocketmq4/fetch.sh")
         wheels = Path(sys.prefix) / "wheels"
