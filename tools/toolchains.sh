@@ -29,6 +29,7 @@ install_gcc() { # folder
   local command target
   target=$(uname -m)-conda-linux-gnu
   rm -rf "${1:?}/$target/sysroot"
+  sed -i "s|-rpath $1/lib||" "$1/lib/gcc/$target"/*/specs # or every program would name this folder
   for command in ${COMMANDS[gcc]}; do
     rm -f "/usr/local/bin/$command"
     printf '#!/bin/sh\nexec %s --sysroot=/ "$@"\n' "$1/bin/$target-$command" >"/usr/local/bin/$command"
