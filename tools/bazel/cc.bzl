@@ -13,8 +13,13 @@ load(":groups.bzl", "GROUPS")
 # A later compiler's new warning should not stop a build.
 _TESTED_COMPILERS = ["gcc 16", "clang 22"]
 
-# Also for the precompiled headers. Debian's Abseil includes <ciso646>, which warns.
-HEADER_COPTS = ["-Wno-cpp"]
+# Also for the precompiled headers.
+HEADER_COPTS = [
+    "-Wno-cpp",  # Debian's Abseil includes <ciso646>, which warns
+    # A GCC that was built for glibc before 2.30, such as conda-forge's, lacks this. Its condition variables then wait by the wall
+    # clock, so setting that clock back would stop a node's heartbeat and its commits.
+    "-D_GLIBCXX_USE_PTHREAD_COND_CLOCKWAIT=1",
+]
 
 COPTS = HEADER_COPTS + ["-Wall", "-Wextra"] + (["-Werror"] if COMPILER in _TESTED_COMPILERS else []) + [
     "-Wnon-virtual-dtor",

@@ -2,10 +2,7 @@
 
 import contextlib
 import json
-import os
-import subprocess
 from concurrent.futures import ThreadPoolExecutor, wait
-from pathlib import Path
 
 import pytest
 
@@ -13,6 +10,7 @@ from kit import wire
 from kit.deployment import DISK, POSTGRESQL, deployments
 from kit.mock_backends import MockWebhook
 from kit.node import wait_until
+from kit.preload import preload
 from kit.rules import FAST, await_rule, change_rule, command, fill_spool
 from kit.wire import Wire
 
@@ -187,13 +185,9 @@ def test_pings_pass_while_a_rule_delays_the_pubacks(deploy, hook):
 @pytest.fixture
 def stalled_disk(tmp_path, monkeypatch):
     """Within `with stalled_disk():`, no sync ends in the nodes that the test has started."""
-    shim, flag = tmp_path / "stalled_sync.so", tmp_path / "stalled"
-    source = Path(__file__).parents[1] / "kit/stalled_sync.c"
-    subprocess.run(["cc", "-shared", "-fPIC", "-o", shim, source], check=True)
-    monkeypatch.setenv("LD_PRELOAD", str(shim))
+    flag = tmp_path / "stalled"
+    preload("stalled_sync", tmp_path, monkeypatch)
     monkeypatch.setenv("STALL_FILE", str(flag))
-    options = os.environ.get("ASAN_OPTIONS", "")
-    monkeypatch.setenv("ASAN_OPTIONS", options + ":verify_asan_link_order=0")
 
     @contextlib.contextmanager
     def stall():
