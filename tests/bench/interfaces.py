@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Times everything that users call, with a small state and with a hundred times as much.
 
-    tests/bench/interfaces.py PROGRAM [--size N] [--seed N] [--stores ...] [--only TEXT]
+    tests/bench/interfaces.py PROGRAM [--size N] [--seed N] [--stores ...] [--only TEXT...]
 
 The steps are in interfaces.txt. A time is the median of the repeats. The pause is the longest
 PINGREQ of an unrelated client during a step. A failed step ends its script, and makes the exit
@@ -35,6 +35,7 @@ from kit.wire import Wire
 HERE = Path(__file__).resolve().parent
 STORES = ["disk", "postgresql"]
 RATIO_MAX, PAUSE_MS_MAX = 3, 50
+REPEAT_S_MAX = 10  # a script that has taken this long is not repeated
 Span = tuple[float, float]  # from and to, by time.monotonic()
 
 
@@ -73,7 +74,8 @@ def read_scripts(store: str, options: argparse.Namespace) -> Iterator[Script]:
         needs = texts.pop(0).split()[1:] if texts and texts[0].startswith("with ") else []
         lines = map(form.fullmatch, texts)
         steps = [Step(m[3], not m[2], m[4] or "") for m in lines if m and m[1] in (None, store)]
-        if steps and options.only in block and set(needs) <= {*options.servers, "restarts"}:
+        is_selected = any(text in block for text in options.only)
+        if steps and is_selected and set(needs) <= {*options.servers, "restarts"}:
             yield Script(steps, needs)
 
 
@@ -82,8 +84,11 @@ def repeat_script(site: Site, script: Script, repeats: int) -> None:
         with contextlib.ExitStack() as servers:
             for name in SERVERS.keys() & script.needs:
                 servers.enter_context(SERVERS[name](site))
+            until = time.monotonic() + REPEAT_S_MAX
             for _ in range(repeats):
                 run_steps(site, script.steps)
+                if time.monotonic() > until:
+                    break
     except (AssertionError, OSError, subprocess.SubprocessError) as e:
         site.failures.append(f"{site.store}, {site.size:,} users: {e}")
         print(site.failures[-1], file=sys.stderr)
@@ -222,7 +227,7 @@ def main() -> int:
     parser.add_argument("--repeats", type=int, default=9)
     parser.add_argument("--stores", nargs="+", choices=STORES, default=STORES)
     parser.add_argument("--servers", nargs="*", choices=SERVERS, default=list(SERVERS))
-    parser.add_argument("--only", default="", help="only the scripts that contain this text")
+    parser.add_argument("--only", nargs="+", default=[""], help="the scripts with these texts")
     parser.add_argument("--smoke", action="store_true", help="each step once, on a disk node")
     options = parser.parse_args()
     if options.size < 100:
