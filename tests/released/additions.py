@@ -1,4 +1,4 @@
-"""What fill_additions.py, open_additions.py and queues.py share: nodes, certificates and servers.
+"""What the scripts for the data of 0.4 and later share: nodes, certificates and servers.
 
 Ports: PORT_BASE + 9 (PostgreSQL), 12 and 13 (the cluster), 21 and 22 (the second node), and 30 (the
 webhook's endpoint).

@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
-# Records the release of last_release.txt for the tests of later versions: tests/released/pack.sh PROGRAM
-# PROGRAM is that release's. It writes the stored data, the chart and the list of interfaces into this folder.
+# Records what a release stores, for the tests of later versions: tests/released/pack.sh PROGRAM
+# It writes the data into this folder, under the version that PROGRAM prints.
 set -euo pipefail
 program=$(realpath "$1")
 cd "$(dirname "${BASH_SOURCE[0]}")"
-read -r version commit <last_release.txt
+version=$("$program" version)  # "dunlin 0.9.0"
+version=${version#dunlin }
 version=${version%.*}
 export PYTHONDONTWRITEBYTECODE=1
 work=$(mktemp -d)
@@ -22,7 +23,4 @@ find "$work" -type f -name closed -exec sed -i '1s|.*|/etc/dunlin/dunlin.yaml|' 
 (cd "$work" && tar cz --owner=0 --group=0 --numeric-owner -- *) >"data-$version.tar.gz"
 ./fill_additions.py "$program" "data-$version" postgresql
 ./queues.py fill "$program" "queues-$version.tar.gz"
-
-git -C ../.. archive --prefix=dunlin/ "$commit:k8s/chart" | gzip -9n >chart.tgz
-git -C ../.. archive "$commit:docs/reference" | tar -x -C "$work"
-./interfaces.py --list "$work" >interfaces.txt
+./pages_and_access.py fill "$program" "pages-and-access-$version.tar.gz"

@@ -5,12 +5,7 @@
     queues.py open PROGRAM ARCHIVE    exit code 1: something is missing, repeated or out of order
 """
 
-import io
-import sys
-import tarfile
-import tempfile
-
-from additions import PostgreSQL, node
+import archive
 from fill_sessions import make
 from stored import YEARS, Five
 
@@ -33,7 +28,7 @@ def payloads(count):
     return [f"message {n}" for n in range(count)]
 
 
-def store():
+def store(_node):
     subscribers = {
         "worker-0": "$share/pool/jobs/#",
         "worker-1": "$share/pool/jobs/#",
@@ -53,7 +48,7 @@ def bodies(client, count):
     return [m["body"] for m in client.all(count, quiet=0.05 if count < COUNT else 1)]
 
 
-def faults():
+def faults(_node):
     everything = payloads(COUNT)
     if bodies(Five("backend", YEARS), COUNT) != everything:
         yield "the long queue"
@@ -76,50 +71,5 @@ def faults():
         yield f"the rule: {rule}"
 
 
-def run(one, work, ending="stop"):
-    try:
-        one.start()
-        result = work()
-        assert ending == "kill" or one.stop() == 0
-        return result
-    finally:
-        one.kill()
-
-
-def fill(program, path):
-    with tarfile.open(path, "w:gz") as archive, tempfile.TemporaryDirectory() as work:
-        for ending in ("stop", "kill"):
-            run(node(program, f"{work}/{ending}", **SETTINGS), store, ending)
-            with open(
-                f"{work}/{ending}/data/closed", "r+"
-            ) as f:  # its first line names this folder
-                lines = f.readlines()
-                f.seek(0), f.truncate(), f.writelines(["/etc/dunlin/dunlin.yaml\n", *lines[1:]])
-            archive.add(f"{work}/{ending}/data", f"{ending}/data")
-        with PostgreSQL() as server:
-            run(node(program, f"{work}/postgresql", 0, **SETTINGS), store, "kill")
-            dump, entry = server.dump(), tarfile.TarInfo("postgresql.sql")
-        entry.size = len(dump)
-        archive.addfile(entry, io.BytesIO(dump))
-
-
-def check(program, path):
-    with tarfile.open(path) as archive, tempfile.TemporaryDirectory() as work:
-        archive.extractall(work, filter="tar")  # the default drops the folders' modes
-        results = {
-            ending: run(node(program, f"{work}/{ending}", **SETTINGS), lambda: list(faults()))
-            for ending in ("stop", "kill")
-        }
-        with PostgreSQL() as server, open(f"{work}/postgresql.sql", "rb") as dump:
-            server.load(dump.read())
-            results["postgresql"] = run(
-                node(program, f"{work}/postgresql", 0, **SETTINGS), lambda: list(faults())
-            )
-    for name, wrong in results.items():
-        print(f"{'BROKEN' if wrong else 'whole'}: {path} ({name})", *wrong, sep="; ")
-    return any(results.values())
-
-
-if len(sys.argv) != 4 or sys.argv[1] not in ("fill", "open"):
-    sys.exit(__doc__)
-sys.exit((fill if sys.argv[1] == "fill" else check)(*sys.argv[2:]))
+if __name__ == "__main__":
+    archive.main(__doc__, store, faults, SETTINGS)

@@ -70,6 +70,11 @@ def test_the_queues_of_a_release_are_delivered(dunlin_bin, name):
     run("queues.py", "open", dunlin_bin, RELEASES / name)
 
 
+@pytest.mark.parametrize("name", archives("pages-and-access-*.tar.gz"))
+def test_the_pages_and_access_records_of_a_release_are_opened(dunlin_bin, name):
+    run("pages_and_access.py", "open", dunlin_bin, RELEASES / name)
+
+
 def test_the_data_of_the_last_release_is_among_them():
     version = RELEASED_VERSION.rpartition(".")[0]
     for name in f"data-{version}.tar.gz", f"data-{version}.sql.gz", f"queues-{version}.tar.gz":
