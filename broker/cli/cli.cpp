@@ -19,6 +19,7 @@
 #include "broker/config/generated_key.hpp"
 #include "broker/config/http_keys.hpp"
 #include "broker/config/last_run.hpp"
+#include "broker/config/openness.hpp"
 #include "rules/remoting/name_server.hpp"
 
 namespace dunlin {
@@ -52,6 +53,20 @@ void print_needs_of_rocketmq(const config& c) {
     std::cout << "  RocketMQ needs: mqadmin updateSubGroup" << where << "-g " << g << '\n';
 }
 
+std::string anonymous_text(const config& c) {
+  using enum configuration::anonymous_clients;
+  std::string listeners;
+  for (const auto& l : c.listeners()) {
+    const auto who = configuration::anonymous_clients_of(c, l);
+    if (who == none) continue;
+    listeners += (listeners.empty() ? "" : ", ") + l.name();
+    if (who == with_certificate ||
+        l.tls().client_certificate() == proto::ClientCertificate::REQUIRED)
+      listeners += " (with a certificate)";
+  }
+  return listeners.empty() ? "refused" : "admitted on " + listeners;
+}
+
 void print_summary(const loaded_config& c) {
   const auto& v = c.values;
   std::cout << "ok\n  file: " << (c.file.empty() ? "none (defaults)" : c.file)
@@ -62,8 +77,9 @@ void print_summary(const loaded_config& c) {
   if (v.has_cluster())
     std::cout << "  cluster: " << v.cluster().name() << ", other nodes connect to "
               << v.cluster().listen() << '\n';
+  std::cout << "  anonymous clients: " << anonymous_text(v) << '\n';
   if (v.access().roles_size() == 0)
-    std::cout << "  access: everybody may publish and subscribe to everything (no access.roles)\n";
+    std::cout << "  access: every admitted client may use every topic (no access.roles)\n";
   else
     std::cout << "  access: " << v.access().roles_size() << " roles"
               << (v.access().enforce() ? "" : ", not enforced (access.enforce)") << '\n';

@@ -545,7 +545,7 @@ def test_the_checklist_for_production(machine, tmp_path):
     do(re.search(r"```\n(chown .*?)```", page, re.S)[1])
     checked = says("dunlin check")
     assert checked.startswith("ok") and "warning" not in checked, checked
-    assert "listener: tcp" not in checked
+    assert "listener: tcp" not in checked and "anonymous clients: refused" in checked
     publish = re.search("^mosquitto_pub .*", page, re.M)[0].replace("mqtt.example.org", "localhost")
     publish = publish.replace("--capath /etc/ssl/certs", f"--cafile {authority.certificate}")
     assert client(f"{publish} --disable-clean-session") == ""

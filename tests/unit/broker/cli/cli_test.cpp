@@ -74,12 +74,19 @@ TEST(Cli, CheckSaysOkAndWhatTheConfigurationMeans) {
   EXPECT_EQ(r.out,
             "ok\n  file: tools/dunlin.sample.yaml\n  node: n1, data in ./data\n  listener: tcp on "
             "127.0.0.1:1883\n"
-            "  http: on 127.0.0.1:8080\n  access: everybody may publish and subscribe to "
-            "everything (no access.roles)\n  queue: embedded\n  rule: report, "
+            "  http: on 127.0.0.1:8080\n  anonymous clients: admitted on tcp\n"
+            "  access: every admitted client may use every topic (no access.roles)\n"
+            "  queue: embedded\n  rule: report, "
             "topic sensors to queue "
             "sensors_up\n"
             "  rule: command, queue sensors_down to topic sensors\n"
             "  rule: presence, group GID_demo to queue presence\n");
+}
+TEST(Cli, CheckSaysThatAUserLocksAnonymousClientsOut) {
+  const auto r =
+      run({"check", "--config", sample, "--set", "access.users=[{name: ann, password: one}]"});
+  EXPECT_EQ(r.code, 0) << r.err;
+  EXPECT_NE(r.out.find("\n  anonymous clients: refused\n"), std::string::npos) << r.out;
 }
 TEST(Cli, AWrongConfigurationEndsWith2BeforeAnythingIsServed) {
   for (const char* command : {"check", "serve", "show-config"}) {
