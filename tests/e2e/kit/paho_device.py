@@ -56,6 +56,10 @@ class Device:
             f"{self.name} is connected and subscribed",
         )
 
+    def is_connected(self):
+        """Paho's own function stays true after a DISCONNECT from the server."""
+        return self.client.socket() is not None
+
     def stall(self):
         """Keeps the connection, but reads nothing more from it."""
         self.client.loop_stop()

@@ -228,7 +228,7 @@ def test_rebalance(deploy, app):
 
     def follow():
         for device in app.devices:
-            if not device.client.is_connected():
+            if not device.is_connected():
                 device.connect(second)
                 assert device.session_present[-1]
         return sum(device.node is second for device in app.devices)
