@@ -7,6 +7,7 @@ import base64
 import hmac
 import os
 import time
+from pathlib import Path
 
 import kit
 from kit import Client, Node, Refused, base_config
@@ -113,6 +114,9 @@ def check_catalog(catalog, check):
 
 
 def check_pair(program, folder, expected, check):
+    # After 30 days, the nodes start only with this step, which their error message names.
+    for note in list(Path(folder, FOLDER).glob("*/data/catalog/last_run")):
+        note.unlink()
     n1, n2 = nodes(program, folder)
     try:
         n1.start()
