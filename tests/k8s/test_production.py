@@ -63,7 +63,8 @@ def production(release, postgresql, tmp_path_factory):
     shutil.copy(authority.certificate, folder / "ca.crt")
     (folder / "access.yaml").write_text(json.dumps(ACCESS))
     readme = (CHART / "README.md").read_text().replace("PASSWORD", database.password)
-    release.paste(readme, "kubectl -n dunlin create secret .*", folder)
+    production_steps = readme.partition("Save them as `values.yaml`")[2]
+    release.paste(production_steps, "kubectl -n dunlin create secret .*", folder)
     release.paste(MANUAL, "openssl req -x509[^`]*", devices)
     values = {k: v for k, v in PRODUCTION.items() if k not in ("image", "tls", "podMonitor")} | {
         "components": [c for c in PRODUCTION["components"] if c != "cert-manager"],

@@ -18,7 +18,7 @@ begin() { # user, its ID
   root=$work/$1 home=/home/$1 id=$2
   mkdir -p "$root$home" "$root/etc"
   echo "$1:x:$id:$id::$home:/bin/sh" >"$root/etc/passwd"
-  add /bin/sh
+  add /bin/sh /etc/ld.so.cache # a newer GCC has its libraries outside the standard folders
 }
 finish() { # name of the image, folder of its programs, default command as JSON
   tools/pack_image.py "$root" "$1" "$to/${root##*/}.tar" \
