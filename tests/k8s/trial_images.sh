@@ -43,7 +43,7 @@ RMQ_VERSION=$(sed -n 's/^ *newTag: //p' k8s/components/rocketmq/kustomization.ya
 rmq_fetch tools/rocketmq/pom.xml "$RMQ_LIB" -Drocketmq.version="$RMQ_VERSION"
 java=$(realpath "$(command -v java)")
 add "$java" "${java%/bin/java}"/{lib,conf}
-add /lib/"$(gcc -print-multiarch)"/lib{crypt,dl,pthread,rt}.so.[0-9] # for the native libraries in the jars
+add /lib/"$(gcc -print-multiarch)"/lib{crypt,dl,gcc_s,m,pthread,rt,stdc++}.so.[0-9] # for the native libraries in the jars
 cp -r "$RMQ_LIB" "$root$home/lib"
 for program in mqnamesrv:namesrv.NamesrvStartup mqbroker:broker.BrokerStartup mqproxy:proxy.ProxyStartup mqadmin:tools.command.MQAdminStartup; do
   cat >"$root$home/${program%:*}" <<S
