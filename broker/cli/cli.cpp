@@ -54,15 +54,12 @@ void print_needs_of_rocketmq(const config& c) {
 }
 
 std::string anonymous_text(const config& c) {
-  using enum configuration::anonymous_clients;
+  using namespace configuration;
   std::string listeners;
   for (const auto& l : c.listeners()) {
-    const auto who = configuration::anonymous_clients_of(c, l);
-    if (who == none) continue;
+    if (anonymous_clients_of(c, l) == anonymous_clients::none) continue;
     listeners += (listeners.empty() ? "" : ", ") + l.name();
-    if (who == with_certificate ||
-        l.tls().client_certificate() == proto::ClientCertificate::REQUIRED)
-      listeners += " (with a certificate)";
+    if (!admits_anybody(c, l)) listeners += " (with a certificate)";
   }
   return listeners.empty() ? "refused" : "admitted on " + listeners;
 }

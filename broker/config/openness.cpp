@@ -78,13 +78,16 @@ bool admits_strangers(const proto::Config& c) {
   });
 }
 
+bool admits_anybody(const proto::Config& c, const proto::Listener& l) {
+  return l.tls().client_certificate() != proto::ClientCertificate::REQUIRED &&
+         anonymous_clients_of(c, l) == anonymous_clients::all;
+}
+
 bool is_open(const proto::Config& c) {
-  const auto admits_anybody = [&c](const proto::Listener& l) {
-    return l.transport() != proto::Listener::UNIX &&
-           l.tls().client_certificate() != proto::ClientCertificate::REQUIRED &&
-           anonymous_clients_of(c, l) == anonymous_clients::all;
+  const auto is_open_to_network = [&c](const proto::Listener& l) {
+    return l.transport() != proto::Listener::UNIX && admits_anybody(c, l);
   };
-  return std::ranges::any_of(c.listeners(), admits_anybody) &&
+  return std::ranges::any_of(c.listeners(), is_open_to_network) &&
          anonymous_may_use_every_topic(c.access());
 }
 

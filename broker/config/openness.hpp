@@ -23,6 +23,9 @@ inline constexpr const char* how_to_admit_clients =
     "add a login method, such as access.users; or, to admit clients without a login, write "
     "access: {anonymous: true}";
 
+// Whether this listener admits clients with neither a login nor a certificate.
+bool admits_anybody(const proto::Config& c, const proto::Listener& l);
+
 // Whether a network listener admits clients with neither a login nor a certificate to every topic.
 // Whoever reaches such a node has its messages anyway, so its other ports need no credential.
 bool is_open(const proto::Config& c);

@@ -12,5 +12,6 @@ dunlin_test(
     deps = [
         "//base",
         "//broker/cli",
+        "//tests/fakes:authority",
     ],
 )

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/version.hpp"
+#include "tests/fakes/authority.hpp"
 
 namespace dunlin {
 namespace {
@@ -87,6 +88,20 @@ TEST(Cli, CheckSaysThatAUserLocksAnonymousClientsOut) {
       run({"check", "--config", sample, "--set", "access.users=[{name: ann, password: one}]"});
   EXPECT_EQ(r.code, 0) << r.err;
   EXPECT_NE(r.out.find("\n  anonymous clients: refused\n"), std::string::npos) << r.out;
+}
+TEST(Cli, CheckSaysWhereAnAnonymousClientNeedsACertificate) {
+  const fakes::authority ca{"cli-ca"};
+  const auto server = ca.issue("server");
+  for (const std::string mode : {"optional", "required"}) {
+    const std::string listeners =
+        "listeners=[{name: tls, transport: tls, address: '127.0.0.1:8883', tls: {certificate: " +
+        server.certificate + ", key: " + server.key + ", ca: " + ca.file +
+        ", client_certificate: " + mode + "}}]";
+    const auto r = run({"check", "--config", sample, "--set", listeners});
+    EXPECT_NE(r.out.find("\n  anonymous clients: admitted on tls (with a certificate)\n"),
+              std::string::npos)
+        << r.out << r.err;
+  }
 }
 TEST(Cli, AWrongConfigurationEndsWith2BeforeAnythingIsServed) {
   for (const char* command : {"check", "serve", "show-config"}) {
