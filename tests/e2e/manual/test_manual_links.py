@@ -11,16 +11,29 @@ RELEASED = """
     docs/concepts/rules.md
     docs/develop/alibaba-cloud.md
     docs/develop/amqp.md
+    docs/develop/bridges.md
     docs/develop/commands.md
+    docs/develop/embedded-queue.md
     docs/develop/http-api.md
+    docs/develop/kafka.md
+    docs/develop/mqtt5.md
+    docs/develop/rocketmq.md
+    docs/develop/topics.md
+    docs/develop/webhooks.md
     docs/operate/cluster-without-database.md
+    docs/operate/cluster.md
+    docs/operate/console.md
     docs/operate/database.md
+    docs/operate/kubernetes.md
     docs/operate/load-testing.md
     docs/operate/migration.md
     docs/operate/monitoring.md
     docs/operate/storage.md
+    docs/reference/kubernetes.md
+    docs/reference/load-generator.md
     docs/reference/rules.md
     docs/security/access-control.md
+    docs/security/authentication.md
     docs/security/external-grants.md
     docs/security/rate-limits.md
     docs/start/installation.md
