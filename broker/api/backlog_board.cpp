@@ -26,10 +26,11 @@ uint64_t notable_messages(const std::vector<receiver_backlog>& all) {
 std::string warning_of(const receiver_backlog& b, std::optional<uint64_t> full_in_s,
                        uint64_t notable) {
   constexpr uint64_t soon_s = 3600;
-  if (b.room_messages && !b.drops_oldest) {
-    if (*b.room_messages == 0) return "full";
+  if (b.room && !b.drops_oldest) {
+    const uint64_t room = b.room->messages(b.length);
+    if (room == 0) return "full";
     const uint64_t room_min = b.is_connected ? b.length.messages / 3 : b.length.messages;
-    if (*b.room_messages <= room_min || (full_in_s && *full_in_s < soon_s)) return "filling";
+    if (room <= room_min || (full_in_s && *full_in_s < soon_s)) return "filling";
   }
   const bool matters = b.of == receiver_backlog::kind::queue || b.length.messages > notable;
   return matters && b.expires_in_s && *b.expires_in_s <= b.lifetime_s / 2 ? "expiring" : "";
@@ -46,7 +47,7 @@ Backlog describe_backlog(const receiver_backlog& b, std::optional<uint64_t> full
   to.set_messages(static_cast<double>(b.length.messages));
   to.set_bytes(static_cast<double>(b.length.bytes));
   if (b.oldest_age_s) to.set_oldest_s(static_cast<double>(*b.oldest_age_s));
-  if (b.room_messages) to.set_room_messages(static_cast<double>(*b.room_messages));
+  if (b.room) to.set_room_messages(static_cast<double>(b.room->messages(b.length)));
   if (full_in_s) to.set_full_in_s(static_cast<double>(*full_in_s));
   if (b.expires_in_s) to.set_expires_in_s(static_cast<double>(*b.expires_in_s));
   to.set_dropped(static_cast<double>(b.dropped));
@@ -74,10 +75,11 @@ void backlog_board::update(const std::vector<receiver_backlog>& all, uint64_t no
     const auto [at, is_new] = rooms_.try_emplace({b.of, b.name}, std::move(before[{b.of, b.name}]));
     if (!is_new) continue;
     std::deque<past_room>& past = at->second;
-    const uint64_t room = b.room_messages.value_or(0);
-    past.push_back({now_ms, room});
+    past.push_back({now_ms, b.room.value_or(core::room_left{})});
     while (past.front().at_ms + window_max_ms < now_ms) past.pop_front();
-    const auto [since_ms, then] = past.front();
+    // Both at the current average size, whose rise is no loss of room.
+    const uint64_t room = past.back().room.messages(b.length);
+    const uint64_t then = past.front().room.messages(b.length), since_ms = past.front().at_ms;
     std::optional<uint64_t> full_in_s;
     if (now_ms >= since_ms + window_min_ms && room < then && room > 0)
       full_in_s = room * (now_ms - since_ms) / (then - room) / 1000;

@@ -30,7 +30,8 @@ class backlog_board {
 
  private:
   struct past_room {
-    uint64_t at_ms = 0, messages = 0;
+    uint64_t at_ms = 0;
+    core::room_left room;
   };
   using receiver = std::pair<operate::receiver_backlog::kind, std::string>;
 

@@ -41,16 +41,24 @@ struct store_space {
   bool takes(const amount& length) const { return room(length).bytes > 0; }
 };
 
-// How many more messages of its average size a queue takes. In the store, each has
-// `overhead_bytes`.
-inline uint64_t room_in_messages(const amount& length, const amount& base, const amount& capacity,
-                                 const store_space& s, uint64_t overhead_bytes = 0) {
-  const uint64_t size =
-      std::max<uint64_t>(length.bytes / std::max<uint64_t>(length.messages, 1), 1);
-  const amount own = capacity - (length - base);
-  const amount shared = s.room({length.messages, length.bytes + overhead_bytes * length.messages});
-  return std::max(std::min(own.messages, own.bytes / size),
-                  std::min(shared.messages, shared.bytes / (size + overhead_bytes)));
+// What a queue can still take: the greater of two amounts.
+struct room_left {
+  amount in_capacity = {}, in_store = {};
+  uint64_t overhead_bytes = 0;  // of each message in the store
+
+  // How many messages, if they have the average size of `like`.
+  uint64_t messages(const amount& like) const {
+    const uint64_t size = std::max<uint64_t>(like.bytes / std::max<uint64_t>(like.messages, 1), 1);
+    return std::max(std::min(in_capacity.messages, in_capacity.bytes / size),
+                    std::min(in_store.messages, in_store.bytes / (size + overhead_bytes)));
+  }
+};
+
+inline room_left room_left_of(const amount& length, const amount& base, const amount& capacity,
+                              const store_space& s, uint64_t overhead_bytes = 0) {
+  return {.in_capacity = capacity - (length - base),
+          .in_store = s.room({length.messages, length.bytes + overhead_bytes * length.messages}),
+          .overhead_bytes = overhead_bytes};
 }
 
 class queue_base {

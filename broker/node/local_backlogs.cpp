@@ -60,8 +60,8 @@ class backlog_search : public std::enable_shared_from_this<backlog_search> {
     receiver_backlog b{.name = std::string(s.client_id()),
                        .is_connected = s.connection() != nullptr,
                        .length = length,
-                       .room_messages = core::room_in_messages(
-                           length, s.deliveries().base(), queue_capacity(s), s.storage().space(s)),
+                       .room = core::room_left_of(length, s.deliveries().base(), queue_capacity(s),
+                                                  s.storage().space(s)),
                        .lifetime_s = s.state().expiry_s(),
                        .dropped = facts.drops.count};
     if (!b.is_connected)
@@ -87,7 +87,7 @@ class backlog_search : public std::enable_shared_from_this<backlog_search> {
              .is_connected = q.is_connected(),
              .blocks = q.blocks(),
              .length = length,
-             .room_messages = q.room_in_messages(),
+             .room = q.room_left(),
              .dropped = node_.share_drops.of(q.name().share())},
             q.oldest(), all);
     });

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "broker/core/amount.hpp"
+#include "broker/core/queue_room.hpp"
 
 namespace dunlin::operate {
 
@@ -22,7 +23,7 @@ struct receiver_backlog {
   bool blocks = false;        // when it is full, instead of dropping
   bool drops_oldest = false;  // as configured, so its being full is no problem
   core::amount length = {};
-  std::optional<uint64_t> room_messages = {};  // of its average size
+  std::optional<core::room_left> room = {};
   std::optional<uint64_t> oldest_age_s = {};
   // Of an offline session, or of the embedded queue's oldest unread message.
   std::optional<uint64_t> expires_in_s = {};

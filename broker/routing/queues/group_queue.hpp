@@ -33,8 +33,8 @@ class group_queue {
   bool is_declared() const;
   bool blocks() const;  // its publishers when it is full, and so drops nothing
   bool is_connected() const { return members_.is_connected(); }
-  uint64_t room_in_messages() const {
-    return core::room_in_messages(length(), base_.value(), capacity(), space());
+  core::room_left room_left() const {
+    return core::room_left_of(length(), base_.value(), capacity(), space());
   }
   core::stored_message oldest() const { return backlog_.oldest(); }
   // What the shards see of the queue. The first call stores it.

@@ -171,6 +171,17 @@ def test_a_warning_precedes_the_loss(deploy, receiver):
     assert re.search(rf"\n{re.escape(name)} +{promised} ", status)
 
 
+def test_a_larger_message_in_a_short_queue_raises_no_warning(deploy):
+    node = deploy.single({})
+    leave(deploy, node, "backend", "up/#")
+    send(node, range(600))
+    backlog_of(node, "backend", lambda b: b["messages"] == 600)
+    send(node, [600], size=10_000)
+    backlog = backlog_of(node, "backend", lambda b: b["messages"] == 601 and "fullInS" in b)
+    assert backlog["fullInS"] > 3600
+    assert not warnings(node)
+
+
 def test_a_full_queue_is_a_problem_until_it_is_drained(deploy):
     node = deploy.single({"limits": {"queue_messages_max": 600}})
     leave(deploy, node, "backend", "up/#")

@@ -40,7 +40,7 @@ receiver_backlog to_backlog(const postgresql::row& r, const topic_settings& topi
   capacity.bytes = std::min(capacity.bytes, count(13));
   const core::amount base =
       space.has_long_queues() ? core::amount{count(5), count(6)} : core::amount{};
-  b.room_messages = core::room_in_messages(b.length, base, capacity, space, row_bytes);
+  b.room = core::room_left_of(b.length, base, capacity, space, row_bytes);
   return b;
 }
 

@@ -9,6 +9,10 @@ namespace {
 
 using operate::receiver_backlog;
 
+core::room_left room_for(uint64_t messages) {
+  return {.in_capacity = {messages, core::unlimited.bytes}};
+}
+
 Backlog shown(const receiver_backlog& b) {
   backlog_board board;
   board.update({b}, 0);
@@ -19,21 +23,36 @@ TEST(BacklogBoard, WarnsAnHourBeforeAQueueIsFull) {
   for (const uint64_t per_s : {1000, 3000}) {
     backlog_board board;
     for (uint64_t s = 0; s <= 100; s += 2)
-      board.update({{.length = {per_s * s, 0}, .room_messages = 9'000'000 - per_s * s}}, s * 1000);
+      board.update({{.length = {per_s * s, 0}, .room = room_for(9'000'000 - per_s * s)}}, s * 1000);
     const Backlog b = board.show().backlogs(0);
     EXPECT_EQ(b.full_in_s(), 9'000'000 / per_s - 100);
     EXPECT_EQ(b.warning(), per_s == 3000 ? "filling" : "");
   }
 }
 
+TEST(BacklogBoard, TheTimeUntilAStoreIsFullDoesNotDependOnTheAverageSize) {
+  for (const uint64_t added : {1, 100, 10'000}) {
+    const auto backlog = [](core::amount length) {
+      const core::amount left{core::unlimited.messages, 1'000'000'000 - length.bytes};
+      return receiver_backlog{.length = length, .room = core::room_left{.in_store = left}};
+    };
+    backlog_board board;
+    board.update({backlog({1000, 100'000})}, 0);
+    board.update({backlog({1000 + added, 1'100'000})}, 10'000);
+    const Backlog b = board.show().backlogs(0);
+    EXPECT_NEAR(b.full_in_s(), 9989, 20) << added;
+    EXPECT_EQ(b.warning(), "") << added;
+  }
+}
+
 TEST(BacklogBoard, WarnsOfAHalfFullQueueUnlessItsReceiverSetsTheRate) {
-  EXPECT_EQ(shown({.length = {49, 0}, .room_messages = 51}).warning(), "");
-  EXPECT_EQ(shown({.length = {50, 0}, .room_messages = 50}).warning(), "filling");
-  EXPECT_EQ(shown({.is_connected = true, .length = {60, 0}, .room_messages = 40}).warning(), "");
-  EXPECT_EQ(shown({.is_connected = true, .length = {75, 0}, .room_messages = 25}).warning(),
+  EXPECT_EQ(shown({.length = {49, 0}, .room = room_for(51)}).warning(), "");
+  EXPECT_EQ(shown({.length = {50, 0}, .room = room_for(50)}).warning(), "filling");
+  EXPECT_EQ(shown({.is_connected = true, .length = {60, 0}, .room = room_for(40)}).warning(), "");
+  EXPECT_EQ(shown({.is_connected = true, .length = {75, 0}, .room = room_for(25)}).warning(),
             "filling");
-  EXPECT_EQ(shown({.length = {100, 0}, .room_messages = 0}).warning(), "full");
-  EXPECT_EQ(shown({.drops_oldest = true, .length = {100, 0}, .room_messages = 0}).warning(), "");
+  EXPECT_EQ(shown({.length = {100, 0}, .room = room_for(0)}).warning(), "full");
+  EXPECT_EQ(shown({.drops_oldest = true, .length = {100, 0}, .room = room_for(0)}).warning(), "");
 }
 
 TEST(BacklogBoard, WarnsBeforeALongQueueExpires) {
@@ -80,7 +99,7 @@ TEST(BacklogBoard, ListsATopicOnlyWhenItsMessagesWillSoonBeDeleted) {
 TEST(BacklogBoard, LongerQueuesDoNotHideAFullOne) {
   std::vector<receiver_backlog> all;
   for (uint64_t n = 1; n <= 20; ++n) all.push_back({.name = std::to_string(n), .length = {n, n}});
-  all[0].room_messages = 0;
+  all[0].room = room_for(0);
   backlog_board board;
   board.update(all, 0);
   const Backlogs ten = board.show();
