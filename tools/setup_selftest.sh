@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tests how tools/setup.sh chooses packages on a derivative of Debian, with substitutes for apt, dpkg-query, sudo and g++.
+# Tests how tools/setup.sh chooses packages on a derivative of Debian, with substitutes for apt, dpkg-query, sudo and the toolchains.
 set -euo pipefail
 . tools/lib.sh
 unset SETUP_DEBIAN
@@ -13,7 +13,9 @@ declare -A offers=([libcaf-dev]=0.17.6-3)
 for offer in $OFFERS; do offers[${offer%=*}]=${offer#*=}; done
 arguments=$*
 case ${0##*/}:$* in
-  id:*) echo 1000 ;; # so that every change of the system goes to sudo
+  id:*) echo "${USER_ID:-1000}" ;; # so that every change of the system goes to sudo
+  micromamba:*) echo "no such version" >&2 && exit 1 ;;
+  ln:*) echo "$*" >>"$work/linked" ;;
   g++:*) echo "$GCC" ;;
   dpkg-query:*) cat "$work/installed" ;;
   apt-cache:*) for name in ${arguments#*policy}; do printf '%s:\n  Candidate: %s\n' "$name" "${offers[$name]-99999999}"; done ;;
@@ -48,3 +50,9 @@ grep -q 'libssl-dev 1:3' "$work/installed"
 
 said=$(tools/setup.sh 2>&1)
 [[ $said != *'package lists'* ]] || fail "the second run called apt: $said"
+
+for name in micromamba go ln; do ln -s substitute "$work/$name"; done
+if said=$(USER_ID=0 tools/toolchains.sh --install go 2>&1); then fail "installed nothing, and succeeded: $said"; fi
+has 'no such version'
+has 'micromamba could not install go'
+[ ! -e "$work/linked" ] || fail "a failed installation has replaced commands: $(<"$work/linked")"

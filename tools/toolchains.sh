@@ -46,16 +46,21 @@ install_toolchain() { # name
   local command folder=/opt/dunlin-toolchains/$1
   [[ $(id -u) = 0 && $(command -v micromamba) ]] || fail "--install needs root and micromamba"
   say "Installing $1 ${OLDEST[$1]} into $folder"
-  (umask 022 && micromamba create --quiet --yes --always-copy --prefix "$folder" --channel conda-forge "${PACKAGE[$1]-$1}=${OLDEST[$1]}")
-  [ "$1" != gcc ] || { install_gcc "$folder" && return; }
-  for command in ${COMMANDS[$1]}; do ln -sf "$folder/bin/$command" /usr/local/bin/; done
+  (umask 022 && micromamba create --yes --always-copy --prefix "$folder" --channel conda-forge "${PACKAGE[$1]-$1}=${OLDEST[$1]}" >/dev/null) ||
+    fail "micromamba could not install $1 ${OLDEST[$1]}. If conda-forge lacks that version, get it from its publisher, and put it on the PATH."
+  if [ "$1" = gcc ]; then
+    install_gcc "$folder"
+  else
+    for command in ${COMMANDS[$1]}; do ln -sf "$folder/bin/$command" /usr/local/bin/; done
+  fi
+  hash -r
 }
 
 installs=0 missing=() lines=''
 [ "${1-}" != --install ] || { installs=1 && shift; }
 for name in "$@"; do
   [ -n "${OLDEST[$name]-}" ] || fail "unknown toolchain '$name' (the top of tools/toolchains.sh lists them)"
-  if ((installs)) && ! is_present "$name"; then install_toolchain "$name" && hash -r; fi
+  if ((installs)) && ! is_present "$name"; then install_toolchain "$name"; fi
   is_present "$name" && continue
   missing+=("$name")
   lines+=$'\n'"  $name ${OLDEST[$name]}: the PATH has $(version_of "$name" || echo none)"
