@@ -2,7 +2,7 @@
 # Tries this source tree in a fresh root file system of Debian: tests/fresh_system.sh 12|13|testing [COMMAND]
 # A user without root or sudo is told what to install, root installs it, and the user runs ./run.sh, tools/image.sh and ./test.sh.
 # COMMAND, a line for the shell, replaces these three; it gets only the packages of ./run.sh.
-# On testing, only ./run.sh and the first tier run. The script itself needs root, micromamba and about 15 GB in /var/tmp.
+# On testing, only ./run.sh and the first tier run. The script needs root, micromamba, Maven, Go, Rust and about 15 GB in /var/tmp.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . tools/lib.sh
@@ -40,6 +40,9 @@ mmdebstrap --quiet --variant=minbase --dpkgopt=force-unsafe-io ${validity:+"--ap
 cp /etc/hosts "$root/etc/"
 mkdir -p "$root/usr/local/share/ca-certificates"
 cp -r /usr/local/share/ca-certificates "$root/usr/local/share/"
+# The toolchains of conda-forge would trust only the certificates that they bring.
+printf 'export %s=/etc/ssl/certs/ca-certificates.crt\n' SSL_CERT_FILE PIP_CERT NODE_EXTRA_CA_CERTS >"$root/etc/profile.d/certificates.sh"
+echo 'export MAVEN_OPTS=-Djavax.net.ssl.trustStore=/etc/ssl/certs/java/cacerts' >>"$root/etc/profile.d/certificates.sh"
 chroot "$root" useradd --create-home --shell /bin/bash builder
 mkdir "$root$source"
 git ls-files -z --cached --others --exclude-standard | tar --null --ignore-failed-read -T - -c | tar -x -C "$root$source"
@@ -59,6 +62,15 @@ if [ $# -gt 1 ]; then
   exit
 fi
 
+# The mirrors of conda-forge may lack the newest Maven, Go and Rust, so these are copies of this machine's.
+copy_toolchain() { # name, its folder, commands...
+  local command
+  tools/toolchains.sh "$1"
+  cp -r --preserve=mode "${2:?}/." "$root/opt/$1"
+  chmod -R a+rX "$root/opt/$1"
+  for command in "${@:3}"; do ln -sf "/opt/$1/bin/$command" "$root/usr/local/bin/"; done
+}
+copy_maven() { copy_toolchain maven "$(mvn --version | sed -n 's/^Maven home: //p')" mvn; }
 try_run() { # options of ./run.sh...
   say "Trying ./run.sh $*"
   # shellcheck disable=SC2016
@@ -68,7 +80,8 @@ try_run() { # options of ./run.sh...
 }
 try_run
 if [ "$suite" = testing ]; then
-  inside root "tools/toolchains.sh --install python java maven && tools/setup.sh build e2e"
+  copy_maven
+  inside root "tools/toolchains.sh --install python java && tools/setup.sh build e2e"
   inside builder ./test.sh
   exit
 fi
@@ -77,6 +90,9 @@ inside root "tools/setup.sh build package"
 inside builder "DUNLIN_BAZEL_STARTUP=--batch tools/image.sh --root ~/image" --net
 inside root "mkdir ~builder/image/proc && mount -t proc proc ~builder/image/proc &&
   chroot --userspec=10001:10001 ~builder/image /usr/bin/dunlin version"
-inside root "tools/toolchains.sh --install python java maven node go rust && tools/setup.sh build test package"
+copy_maven
+copy_toolchain go "$(go env GOROOT)" go gofmt
+copy_toolchain rust "$(rustc --print sysroot)" rustc cargo
+inside root "tools/toolchains.sh --install python java node && tools/setup.sh build test package"
 try_run --nodes 3
 inside builder "./test.sh --all"
