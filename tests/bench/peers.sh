@@ -3,13 +3,17 @@
 
 NATS_VERSION=2.15.3 RUMQTTD_VERSION=0.20.0
 PEERS=${DUNLIN_CACHE:-~/.cache/dunlin}/peers
-NATS_BIN=$PEERS/nats-$NATS_VERSION/nats-server RUMQTTD_BIN=$PEERS/rumqttd-$RUMQTTD_VERSION/bin/rumqttd
+NATS_BIN=$PEERS/nats-$NATS_VERSION/nats-server RUMQTTD_BIN=$PEERS/rumqttd-$RUMQTTD_VERSION/target/release/rumqttd
 
+# As the dependency of an empty project. "cargo install" would use its lock file, which names a crate that current compilers reject.
+build_rumqttd() ( # folder
+  rm -rf "$1" && cargo new --vcs none --name peer "$1" && cd "$1" &&
+    cargo add "rumqttd@=$RUMQTTD_VERSION" && cargo build --release --package rumqttd
+)
 install_peer() { # NAME
   case $1 in
     nats) [ -x "$NATS_BIN" ] || GOBIN=${NATS_BIN%/*} go install "github.com/nats-io/nats-server/v2@v$NATS_VERSION" ;;
-    # Not --locked: current compilers reject a crate of its lock file.
-    rumqttd) [ -x "$RUMQTTD_BIN" ] || cargo install "rumqttd@$RUMQTTD_VERSION" --root "${RUMQTTD_BIN%/bin/*}" ;;
+    rumqttd) [ -x "$RUMQTTD_BIN" ] || build_rumqttd "${RUMQTTD_BIN%/target/*}" ;;
   esac
 }
 nats_conf() { # PORT DIR
