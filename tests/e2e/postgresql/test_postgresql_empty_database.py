@@ -155,12 +155,17 @@ RECORD_SCHEMA_CHANGES = """
       EXECUTE FUNCTION public.record()"""
 
 
+def peers_seen(node):
+    """A peer that was briefly suspected is logged as alive twice."""
+    return set(re.findall(r"node_alive node=(\S+)", node.log()))
+
+
 @pytest.mark.parametrize("absent", [0, 1])
 def test_a_first_installation_starts_together(database, make_node, absent):
     database.sql(RECORD_SCHEMA_CHANGES)
     nodes = Pods(make_node, database.config(), slots=3 + absent).start(0, 1, 2)
     for node in nodes:
-        wait_until(lambda n=node: n.log().count("node_alive") == 2, what=node.log_tail)
+        wait_until(lambda n=node: len(peers_seen(n)) == 2, what=node.log_tail)
         assert "refused" not in node.log() and "the seed at" not in node.log()
     # The wait for the seeds takes up to 2 s. The time to install the schema depends on the load.
     began = float(database.sql("SELECT extract(epoch FROM min(at)) FROM public.changed"))
