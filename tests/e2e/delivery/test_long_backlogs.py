@@ -172,7 +172,7 @@ def test_a_warning_precedes_the_loss(deploy, receiver):
 
 
 def test_a_larger_message_in_a_short_queue_raises_no_warning(deploy):
-    node = deploy.single({})
+    node = with_store_of(deploy, 4 << 30)  # the default depends on the free space of the volume
     leave(deploy, node, "backend", "up/#")
     send(node, range(600))
     backlog_of(node, "backend", lambda b: b["messages"] == 600)
