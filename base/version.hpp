@@ -5,6 +5,6 @@
 
 namespace dunlin {
 
-inline constexpr std::string_view version = "0.9.0";
+inline constexpr std::string_view version = "1.0.0";
 
 }  // namespace dunlin

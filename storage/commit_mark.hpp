@@ -4,7 +4,7 @@
 // A truncated or deleted log looks like one that had no more records, and the deletions in the
 // missing part would be undone silently. The mark tells the two apart. It is written after the sync
 // that it describes and is never synced itself, so a power failure can leave it behind but never
-// ahead. Versions up to 0.3 ignore it.
+// ahead.
 #pragma once
 
 #include <rocksdb/listener.h>

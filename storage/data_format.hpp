@@ -5,8 +5,7 @@
 //   replace_file("data/format", storage::format_line);
 //
 // Raise the number when this program stores something that the last release would misread, and name
-// the first version that reads it. Versions 0.1 and 0.2 have no such file: what they store is form
-// 1, and they can open form 1 again.
+// the first version that reads it. Versions 0.1 and 0.2 have no such file: they stored form 1.
 #pragma once
 
 #include <absl/status/status.h>
@@ -19,7 +18,7 @@ inline constexpr int data_format = 2;
 inline constexpr const char* format_line = "1 0.3.0\n";
 // From the first page of a long queue, until the node stops without any.
 inline constexpr const char* paged_format_line = "2 0.9.0\n";
-// In a backup that is still being written. Versions up to 0.6 refuse it as damaged.
+// In a backup that is still being written.
 inline constexpr const char* incomplete_line = "incomplete backup\n";
 
 // Reads only. An error names the version that the data needs.

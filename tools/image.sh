@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Makes the container image, without a container engine and without a base image: tools/image.sh [NAME] [--push | --to FILE | --root FOLDER]
-#   NAME       default dunlin:VERSION; with a registry to push it there: registry.example/dunlin:0.9.0
+#   NAME       default dunlin:VERSION; with a registry to push it there: registry.example/dunlin:1.0.0
 #   --push     pushes it. Log in before, with `skopeo login`.
 #   --to FILE  writes an archive for `docker load`, `podman load`, `kind load image-archive` or `k3s ctr images import`;
 #              default dunlin-image.tar

@@ -34,7 +34,7 @@ struct member_facts {
   std::optional<peer_facts> link = {};  // nothing: it was not told in time
   bool other_roles = false;             // its access.roles differ from those of this node
   bool expelled = false;                // dead or left, and no longer registered in the database
-  bool is_too_old = false;              // it is older than 0.8
+  bool is_too_old = false;              // it is older than 0.9
   bool lacks_grants = false;            // it ignores the stored grants of external users
   bool other_rules = false;             // the rules of its configuration differ
   bool other_groups = false;            // its topics.shared_groups differ

@@ -140,7 +140,6 @@ proto::Hello node_link::hello(const half& h, proto::Hello begun) const {
   begun.set_taken(h.frames.taken());
   begun.set_taken_from(greeting_.process);
   begun.set_parts(options_.parts);
-  begun.set_paces_publishers(true);
   if (options_.admits) begun.set_admits(true);
   if (options_.away->disks) begun.set_stores(true);
   if (greeting_.follows_another) begun.set_knew_former(true);

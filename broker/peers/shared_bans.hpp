@@ -15,7 +15,7 @@
 namespace dunlin {
 
 std::string to_text(const std::vector<guard::ban>& bans, int64_t now_ms);
-// Skips what it cannot read. Version 0.2 does not tell its clock, so its bans end when it says.
+// Skips what it cannot read.
 std::vector<guard::ban> from_text(std::string_view text, int64_t now_ms);
 
 }  // namespace dunlin

@@ -11,7 +11,7 @@ strategy: {}
 minReadySeconds: 0      # how long a rollout waits after each new pod is ready; with 45, one pod drains at a time
 checkBeforeUpgrade: false       # true: a hook runs `dunlin check`, and an invalid configuration fails the upgrade
 
-# A whole reference such as registry.example/dunlin:0.9.0, or {repository, tag, digest, pullPolicy}. tools/image.sh builds the image.
+# A whole reference such as registry.example/dunlin:1.0.0, or {repository, tag, digest, pullPolicy}. tools/image.sh builds the image.
 image:
 imagePullSecrets: []
 resources: {}           # replaces all defaults (1 core, 1 GiB); a node has a reactor for each core that it requests

@@ -3,8 +3,7 @@
 //
 // A group's messages lie in the store under queue numbers: the group's own, and those of members
 // that have handed their backlog over. Such a number outlives its session as a record of the form
-// that a stored session has, with a client ID that begins with a zero byte. So the store's format
-// is that of version 0.7, which sees an offline member.
+// that a stored session has, with a client ID that begins with a zero byte.
 #pragma once
 
 #include <absl/container/flat_hash_map.h>

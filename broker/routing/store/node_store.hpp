@@ -30,7 +30,7 @@ inline constexpr const char* folder_name = "sessions";  // in node.data_dir
 
 // More families of the database.
 inline constexpr family messages_family{3}, kept_family{4};
-// In the family `meta`, whose unknown keys release 0.8 ignores. The channel ID follows.
+// In the family `meta`. The channel ID follows.
 inline constexpr std::string_view connection_prefix = "connection/";
 
 struct delayed_message {

@@ -195,7 +195,7 @@ spec:
         - name: DUNLIN_LISTENERS_WEBSOCKET_ADDRESS
           value: 0.0.0.0:8083
         {{- end }}
-        image: {{ include "dunlin.image" (list .Values.image "dunlin:0.9.0") | quote }}
+        image: {{ include "dunlin.image" (list .Values.image "dunlin:1.0.0") | quote }}
         lifecycle:
           preStop:
             sleep:

@@ -3,7 +3,7 @@
 //
 // It is valid for the next start alone. That start deletes it, and each record ends with the
 // ledger's number bound, which every process raises with its first write. So a checkpoint is also
-// void after version 0.3, which ignores the records, has used the store.
+// void after any process has written to the store without deleting it.
 //
 //   checkpoint_writer w;  w.add(queue, state);  disk->write({.changes = w.take()});
 #pragma once

@@ -27,7 +27,7 @@ class shared_items {
   };
   // Gives items to the cache, and calls back from any thread with whether the cache has them.
   using apply = std::function<void(std::vector<std::string> values, std::function<void(bool)>)>;
-  // Gives item::expires_ms for a stored value. Release 0.6 stores removals without one.
+  // Gives item::expires_ms for a stored value. Release 0.6 stored removals without one.
   using expiry = int64_t (*)(const std::string& value);
 
   shared_items(postgresql::database& db, family f, apply a, expiry e = nullptr)

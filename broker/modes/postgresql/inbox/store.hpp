@@ -87,7 +87,7 @@ enum session_flags : int32_t {
   awaits_retained = 2,   // retained messages were on their way to the client
   sent_is_estimate = 4,  // its owner was expelled
   will_is_soft = 8,      // its node shut down, so any CONNECT cancels the will
-  // The row has release_request::resume. Version 0.4 clears the flag when it releases the session.
+  // The row has release_request::resume. Rows that version 0.4 released lack it.
   has_resume_state = 16,
   has_left_group = 32,  // it may have unacknowledged messages of a group that it has left
   awaits_purge = 64,    // a subscription was revoked, and the inbox may still have its messages
