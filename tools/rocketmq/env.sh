@@ -8,7 +8,7 @@
 #   RMQ_BROKER_PORT   10911 (and this - 2: VIP channel, this + 1: HA)
 #   RMQ_GRPC_PORT     8081, the proxy's gRPC port: what `rocketmq: endpoint` names
 #   RMQ_REMOTING_PORT 8080, the proxy's remoting port
-#   RMQ_HOST          127.0.0.1, where everything listens
+#   RMQ_HOST          127.0.0.1, the loopback address on which everything listens
 #   RMQ_NAMESRV       the name server; default: one of its own. With another one's, the broker joins that cluster: then it needs
 #                     an RMQ_HOST and an RMQ_BROKER of its own, and the same ports
 #   RMQ_BROKER        broker-a, the broker's name
@@ -42,6 +42,7 @@ AUTH=${AUTH:-0}
 RMQ_CERTIFICATE=${RMQ_CERTIFICATE:-}
 RMQ_KEY=${RMQ_KEY:-}
 RMQ_LIB=$RMQ_CACHE/lib-$RMQ_VERSION
+RMQ_SHIM=$RMQ_CACHE/loopback-$(cksum <"$RMQ_HERE/loopback.c" | cut -d' ' -f1).so
 # Netty, RocksDB and fastjson load native code and use sun.misc.Unsafe. Without these options, each JVM warns about that.
 RMQ_JAVA_ACCESS=(--enable-native-access=ALL-UNNAMED --sun-misc-unsafe-memory-access=allow)
 
@@ -93,6 +94,13 @@ rmq_javac() {
   javac --release 25 -nowarn -Xlint:none -proc:none -d "$to.$$" -cp "$classpath" "$@" >&2 || rmq_fail "$* does not compile"
   # Another run may have been faster. It never sees a class that is half written.
   mv -T "$to.$$" "$to" 2>/dev/null || rm -rf "$to.$$"
+}
+
+# A server that preloads RMQ_SHIM listens and connects only on loopback.
+rmq_compile_shim() {
+  [ -e "$RMQ_SHIM" ] && return 0
+  cc -O2 -shared -fPIC -o "$RMQ_SHIM.$$" "$RMQ_HERE/loopback.c" -ldl || rmq_fail "loopback.c does not compile"
+  mv "$RMQ_SHIM.$$" "$RMQ_SHIM"
 }
 
 rmq_java_small() {  # java with the flags of a short-lived command

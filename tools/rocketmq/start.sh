@@ -12,13 +12,7 @@ case $MODE in local | cluster) ;; *) rmq_fail "MODE is local or cluster, not '$M
 command -v java >/dev/null || rmq_fail "java is missing: tools/setup.sh rocketmq"
 mkdir -p "$RMQ_RUN"/{conf,store,pid,log,tmp}
 rmq_fetch "$RMQ_HERE/pom.xml" "$RMQ_LIB" -Drocketmq.version="$RMQ_VERSION"
-
-# The proxy's ports and the broker's HA port would bind the wildcard address instead of RMQ_HOST.
-SHIM=$RMQ_CACHE/loopback_bind.so
-if [ ! "$SHIM" -nt "$RMQ_HERE/loopback_bind.c" ]; then
-  cc -O2 -shared -fPIC -o "$SHIM.$$" "$RMQ_HERE/loopback_bind.c" -ldl
-  mv "$SHIM.$$" "$SHIM"
-fi
+rmq_compile_shim
 
 write_namesrv_conf() {
   cat >"$RMQ_RUN/conf/namesrv.conf" <<C
@@ -133,7 +127,7 @@ launch() {  # name port heap direct-memory class arguments...
   (
     cd "$RMQ_RUN"
     exec 8>&- 9>&-
-    ROCKETMQ_HOME=$RMQ_RUN RMQ_PROXY_HOME=$RMQ_RUN NAMESRV_ADDR=$RMQ_NAMESRV RMQ_HOST=$RMQ_HOST LD_PRELOAD=$SHIM \
+    ROCKETMQ_HOME=$RMQ_RUN RMQ_PROXY_HOME=$RMQ_RUN NAMESRV_ADDR=$RMQ_NAMESRV RMQ_HOST=$RMQ_HOST LD_PRELOAD=$RMQ_SHIM \
       setsid nohup java -Xms"$heap" -Xmx"$heap" -XX:MaxDirectMemorySize="$direct" "${JAVA_OPTIONS[@]}" \
       -cp "$RMQ_RUN/conf:$RMQ_LIB/*" "$@" >"$RMQ_RUN/log/$name.out" 2>&1 </dev/null &
     echo $! >"$RMQ_RUN/pid/$name"

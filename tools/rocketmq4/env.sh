@@ -15,7 +15,6 @@ RMQ4_BROKER_PORT=${RMQ4_BROKER_PORT:-10911}
 RMQ4_BROKER=${RMQ4_BROKER:-broker-a}
 RMQ4_RUN=${RMQ4_RUN:-$RMQ_CACHE/run4-$RMQ4_BROKER_PORT}
 RMQ4_LIB=$RMQ_CACHE/lib4-$(cksum <"$RMQ4_HERE/pom.xml" | cut -d' ' -f1)
-RMQ4_SHIM=$RMQ_CACHE/loopback_bind4.so
 RMQ4_CLIENTS=("$RMQ4_HERE"/../../tests/e2e/java/{Common,RemotingConsume,RemotingSend}.java)
 RMQ4_CLASSES=$RMQ4_LIB-classes-$(cat "${RMQ4_CLIENTS[@]}" | cksum | cut -d' ' -f1)
 RMQ4_JAVA=(java "${RMQ_JAVA_ACCESS[@]}" -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:-UsePerfData -Djava.net.preferIPv4Stack=true

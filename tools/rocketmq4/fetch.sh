@@ -5,8 +5,4 @@ set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/env.sh"
 rmq_fetch "$RMQ4_HERE/pom.xml" "$RMQ4_LIB"
 rmq_javac "$RMQ4_CLASSES" "$RMQ4_LIB/*" "${RMQ4_CLIENTS[@]}"
-# RocketMQ 4 has no setting for the address that it binds.
-if [ ! "$RMQ4_SHIM" -nt "$RMQ_HERE/loopback_bind.c" ]; then
-  cc -O2 -shared -fPIC -o "$RMQ4_SHIM.$$" "$RMQ_HERE/loopback_bind.c" -ldl
-  mv "$RMQ4_SHIM.$$" "$RMQ4_SHIM"
-fi
+rmq_compile_shim

@@ -37,7 +37,7 @@ for name in "$@"; do
   out=$RMQ4_RUN/$name.out
   echo '<configuration/>' >"logback_$name.xml"
   : >"$out"
-  LD_PRELOAD=$RMQ4_SHIM setsid "${RMQ4_JAVA[@]}" "-Xmx${heap[$name]}" "${options[@]}" \
+  LD_PRELOAD=$RMQ_SHIM setsid "${RMQ4_JAVA[@]}" "-Xmx${heap[$name]}" "${options[@]}" \
     --add-opens=java.base/{java.nio,sun.nio.ch,jdk.internal.ref}=ALL-UNNAMED \
     -Drocketmq.broker.diskSpace{WarningLevel,CleanForcibly}Ratio=0.99 \
     "org.apache.rocketmq.${class[$name]}" -c "$RMQ4_RUN/conf/$name.conf" >"$out" 2>&1 </dev/null &
