@@ -396,8 +396,6 @@ void import_page(const std::shared_ptr<const cluster_provider>& p, const catalog
   feature_list needed;
   if (c->has_external_grants() && std::ranges::any_of(restore.items, &Item::has_external_grants))
     needed.push_back(external_grants_feature);
-  if (std::ranges::any_of(restore.items, [](const Item& i) { return i.device().has_role(); }))
-    needed.push_back(device_roles_feature);
   when_all_nodes_have(std::move(needed), p, done, change);
 }
 
@@ -406,7 +404,7 @@ void add_device_routes(router& r, const std::shared_ptr<const provider>& p, cons
   r.add("GET", "/api/v1/devices", right::administer, with(c, list_items<Device, Devices>))
       .describe<Devices>("Devices that have a credential.")
       .query(search);
-  r.add("POST", "/api/v1/devices", right::administer, std::bind_front(put_device, p, c))
+  r.add("POST", "/api/v1/devices", right::administer, std::bind_front(put_device, c))
       .describe<Device>("Creates a device credential, or rotates its secret.", {201})
       .body<Device>("clientId");
   r.add("POST", "/api/v1/import/devices", right::administer, std::bind_front(import_devices, p, c))

@@ -1,6 +1,5 @@
 #include "broker/api/handle_devices.hpp"
 
-#include <algorithm>
 #include <set>
 
 #include "base/control_characters.hpp"
@@ -11,12 +10,6 @@
 
 namespace dunlin::api {
 namespace {
-
-bool needs_device_roles(const catalog::Device& d) { return !d.role().empty() || d.grace_s() > 0; }
-
-feature_list features_if(bool is_needed) {
-  return is_needed ? feature_list{device_roles_feature} : feature_list{};
-}
 
 response refuse_device(int status, const catalog::Device& d, const std::string& why) {
   return error_response(status, "device \"" + clean(d.client_id()) + "\": " + why);
@@ -80,18 +73,15 @@ catalog_change merge_devices(const catalog::Devices& batch, const catalog::store
 
 }  // namespace
 
-void put_device(const std::shared_ptr<const provider>& p, const catalog_ptr& c, const request& r,
-                const respond& done) {
+void put_device(const catalog_ptr& c, const request& r, const respond& done) {
   const auto product = c->product();
   if (!product) return done(no_catalog());
   catalog::Device d;
   if (const auto wrong = from_json(r.body, d))
     return done(error_response(400, *wrong, device_form));
   if (!product->device_role(d.role())) return done(unknown_role(d.role()));
-  when_all_nodes_have(features_if(needs_device_roles(d)), p, done, [c, d, done] {
-    change_item(c, "device/" + d.client_id(), done,
-                [d](const catalog::store& items) { return renew_device(d, items); });
-  });
+  change_item(c, "device/" + d.client_id(), done,
+              [d](const catalog::store& items) { return renew_device(d, items); });
 }
 
 void import_devices(const std::shared_ptr<const provider>& p, const catalog_ptr& c,
@@ -109,11 +99,8 @@ void import_devices(const std::shared_ptr<const provider>& p, const catalog_ptr&
     const bool dry_run = r.is_true("dryRun");
     const respond audit = with_audit_of_batch(p, r, dry_run, "device", ids, done);
     const auto edit = [batch](const catalog::store& now) { return merge_devices(*batch, now); };
-    const std::optional<response> trial =
-        dry_run ? std::optional(edit(items).answer) : std::nullopt;
-    when_all_nodes_have(
-        features_if(std::ranges::any_of(batch->devices(), needs_device_roles)), p, done,
-        [c, audit, edit, trial] { trial ? audit(*trial) : change_catalog(c, audit, edit); });
+    if (dry_run) return audit(edit(items).answer);
+    change_catalog(c, audit, edit);
   });
 }
 

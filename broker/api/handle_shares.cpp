@@ -63,7 +63,7 @@ struct share_removal : std::enable_shared_from_this<share_removal> {
           // Without a database, only that node knows its members.
           if (!me->p->database && !all->not_heard().empty())
             return me->done(error_response(503, "node " + all->not_heard(0) + " did not respond",
-                                           "try again when all nodes are up and run 0.8 or later"));
+                                           "try again when all nodes are up"));
           if (!all->shares().empty()) return me->remove(all->shares(0));
           me->has_begun ? me->finish() : me->done(no_such_share(me->what));
         });

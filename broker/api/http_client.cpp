@@ -31,7 +31,7 @@ http_client::request request_to_node(const std::string& origin, const std::strin
   constexpr size_t answer_bytes_max = 1 << 30;  // a thousand envelopes of the queue
   http_client::request r{.method = method,
                          .url = origin + path,
-                         .headers = {{"User-Agent", "dunlin"}},  // or 0.8 omits fields
+                         .headers = {{"User-Agent", "dunlin"}},
                          .body = body,
                          .timeout = timeout,
                          .response_bytes_max = answer_bytes_max,

@@ -2,15 +2,12 @@
 
 namespace dunlin::api {
 
-// The body of every GET. Without it, a node of 0.8 omits the newer fields of its response.
-constexpr const char* takes_new_fields = "takes new fields";
-
 proto::ApiCall to_call(const request& r) {
   proto::ApiCall c;
   c.set_method(r.method);
   c.set_path(r.path);
   for (const auto& [name, value] : r.query) (*c.mutable_query())[name] = value;
-  c.set_body(r.method == "GET" ? takes_new_fields : r.body);
+  c.set_body(r.body);
   return c;
 }
 

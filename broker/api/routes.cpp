@@ -6,7 +6,6 @@
 
 #include "broker/api/document.hpp"
 #include "broker/api/handle_catalog.hpp"
-#include "broker/api/handle_devices.hpp"
 #include "broker/api/handle_grants.hpp"
 #include "proto/api.pb.h"
 
@@ -38,10 +37,7 @@ Index make_index(const std::vector<route>& all, const provider& p, const catalog
   if (p.cluster) index.add_features("cluster");
   if (p.commands) index.add_features("commands");
   if (p.queue) index.add_features("embedded_queue");
-  // Without these, a node of 0.8 refuses to store rules with such keys.
-  index.add_features("rule_when_blocked");
-  index.add_features("rule_conditions");
-  index.add_features(device_roles_feature.name);
+  index.add_features("device_roles");  // without it, a node of 0.9 refuses to store such a role
   if (calls.has_external_grants()) index.add_features(external_grants_feature.name);
 
   index.mutable_caller()->set_key(caller.key);

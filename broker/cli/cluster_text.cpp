@@ -67,7 +67,7 @@ std::string hint(const api::ClusterNode& n, const api::ClusterNode& self) {
   if (!n.link().in_step())
     return name + " and this node disagree about subscriptions; " + name + " is resending its own";
   if (n.lacks_rules())
-    return name + " runs version 0.7 or earlier, which is not supported here: upgrade it to 0.8";
+    return name + " runs version 0.8 or earlier, which is not supported here: upgrade it to 0.9";
   if (n.lacks_grants())
     return name + " ignores the grants and denials of external users: set access.external_grants";
   if (n.other_roles())

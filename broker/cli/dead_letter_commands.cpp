@@ -57,7 +57,6 @@ int list_rule_letters(const node_command& c, const letter_options& o) {
   api::DeadLetters all;
   const auto room = [&] { return int64_t{o.listed_max} - all.dead_letters_size(); };
   do {
-    // A node of 0.8 knows only `max`.
     std::string path = absl::StrCat(o.path(), "?max=", std::min(page_max, room()));
     if (!o.text.empty()) path += "&contains=" + api::percent_encode(o.text);
     if (!all.next().empty()) path += "&from=" + api::percent_encode(all.next());

@@ -108,7 +108,7 @@ void import_writer::refuse_running_nodes() {
       "SELECT sum(beat + 1)::bigint, max(lease_ms) FROM dunlin.node WHERE NOT expelled";
   const pg::rows before = execute(sql);
   if (before.empty() || before[0][0].is_null()) return;
-  pg::lease_times times;  // the default is that of release 0.4
+  pg::lease_times times;  // the default applies to a row without lease_ms
   times.lease_ms = std::max<uint64_t>(times.lease_ms, before[0][1].int32());
   for (uint64_t ms = 0; ms < times.expel_after_ms() && status_.ok(); ms += times.beat_ms()) {
     std::this_thread::sleep_for(std::chrono::milliseconds(times.beat_ms()));

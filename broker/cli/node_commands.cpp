@@ -177,11 +177,8 @@ int show_status(const node_command& c) {
   const auto cluster = ask(c, "GET", "/api/v1/cluster");
   if (!cluster) return failed;
   if (cluster->status != 404 && !understood(cluster, s.cluster.emplace())) return failed;
-  const auto troubles = ask(c, "GET", "/api/v1/troubles");
-  if (!troubles || (troubles->status != 404 && !understood(troubles, s.of_all_nodes)))
-    return failed;
-  const auto backlogs = ask(c, "GET", "/api/v1/backlogs");
-  if (!backlogs || (backlogs->status != 404 && !understood(backlogs, s.backlogs))) return failed;
+  if (!understood(ask(c, "GET", "/api/v1/troubles"), s.of_all_nodes)) return failed;
+  if (!understood(ask(c, "GET", "/api/v1/backlogs"), s.backlogs)) return failed;
   const auto metrics = ask(c, "GET", "/metrics");
   if (!metrics) return failed;
   s.forgotten = total_of(metrics->body, "dunlin_messages_forgotten_total");

@@ -125,9 +125,8 @@ std::string status_text(const node_status& s) {
       {"up for", duration(n.uptime_s() * 1000)},
       {"clients", number(n.connections()) + " connected, " + number(n.sessions()) + " sessions, " +
                       number(n.subscriptions()) + " subscriptions"},
-      {"messages a second", n.has_messages_in() ? number(n.messages_in()) + " from clients, " +
-                                                      number(n.messages_out()) + " to clients"
-                                                : "not reported"},
+      {"messages a second",
+       number(n.messages_in()) + " from clients, " + number(n.messages_out()) + " to clients"},
       {"retained messages", number(n.retained_messages())},
       {"memory", memory(n.overload())}};
   if (s.forgotten > 0)

@@ -9,8 +9,7 @@
 //   q CLIENT NUMBER   ID              if it is deliverable
 //   r CLIENT NUMBER   ID              if it awaits a reply
 //
-// Version 0.5 has neither q nor r, and its totals are in t. Without that key it rebuilds its own
-// indexes, so a downgrade works.
+// A store of version 0.5 has neither q nor r, and its totals are in t.
 #include "broker/commands/disk_store.hpp"
 
 #include <rocksdb/write_batch.h>

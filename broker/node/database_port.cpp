@@ -238,6 +238,7 @@ std::optional<absl::Status> database_port::judge(const postgresql::database_use&
     absl::StrAppend(&why, why.empty() ? "" : ", and ",
                     "the other nodes refuse this one: the seed at ", seeds->objections[0].address,
                     " ", seeds->objections[0].why);
+  if (!is_replaced && seeds->objections[0].is_too_old()) return absl::UnavailableError(why);
   if (!is_replaced && !seeds->awaits_restore)
     return absl::UnavailableError(why + "; correct store.postgresql.url");
   return absl::UnavailableError(absl::StrCat(

@@ -20,5 +20,6 @@ dunlin_library(
         "//storage",
         "//third_party:absl_hash",
         "//third_party:absl_status",
+        "//third_party:protobuf",
     ],
 )

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "broker/peers/other_nodes.hpp"
+#include "broker/peers/too_old.hpp"
 #include "cluster/cluster_label.hpp"
 
 namespace dunlin {

@@ -11,7 +11,7 @@
 namespace dunlin {
 namespace {
 
-constexpr uint8_t version = 1;
+constexpr uint8_t kept_frame_version = 1;
 constexpr uint64_t then_ms = 1;  // any time: only the difference counts
 
 bool age_published(std::string_view body, uint64_t by_ms, bool follows, std::string& out) {
@@ -38,7 +38,7 @@ uint32_t kept_frame::messages() const {
 
 std::string to_record(const kept_frame& f) {
   std::string record;
-  put_number(record, version);
+  put_number(record, kept_frame_version);
   put_number(record, f.made_ms);
   put_number(record, f.receiver);
   put_string(record, f.header.SerializeAsString());
@@ -49,7 +49,7 @@ std::string to_record(const kept_frame& f) {
 std::optional<kept_frame> from_record(std::string_view record, int64_t now_ms, uint64_t receiver,
                                       bool follows) {
   byte_reader in{record};
-  if (in.number<uint8_t>() != version) return {};
+  if (in.number<uint8_t>() != kept_frame_version) return {};
   const int64_t made_ms = std::min(in.number<int64_t>(), now_ms);
   const uint64_t age_ms = static_cast<uint64_t>(now_ms) - static_cast<uint64_t>(made_ms);
   const bool same_process = in.number<uint64_t>() == receiver;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/log.hpp"
+#include "base/version.hpp"
 #include "cluster/frame.hpp"
 
 namespace dunlin {
@@ -140,6 +141,7 @@ proto::Hello node_link::hello(const half& h, proto::Hello begun) const {
   begun.set_taken(h.frames.taken());
   begun.set_taken_from(greeting_.process);
   begun.set_parts(options_.parts);
+  begun.set_version(std::string(version));
   if (options_.admits) begun.set_admits(true);
   if (options_.away->disks) begun.set_stores(true);
   if (greeting_.follows_another) begun.set_knew_former(true);
@@ -191,7 +193,7 @@ void node_link::attach(half& h, net::connection_ptr c, const proto::Hello& said,
       patience_timer_.cancel();
       set_silent(false);
     }
-    options_.events->reached(name(), !said.has_stage());
+    options_.events->reached(name(), said.version());
   } else if (!ours.connection) {
     dial_after(0);
   }

@@ -36,8 +36,8 @@ struct peer_events {
   std::function<void(const std::string& name)> heard;
   std::function<void(const std::string& name, const proto::Gossip&)> gossip;
   std::function<void(const proto::Member&)> process_gone;
-  // This node has connected to it. `is_too_old`: it is older than 0.8.
-  std::function<void(const std::string& name, bool is_too_old)> reached;
+  // This node has connected to it. `its_version` is Hello.version, which may be empty.
+  std::function<void(const std::string& name, const std::string& its_version)> reached;
   // It has told what its clients want, and sent the retained messages that were missing here.
   std::function<void(const std::string& name)> caught_up;
   std::function<void(const proto::Hello&)> refused;  // it has refused this node

@@ -70,9 +70,10 @@ void other_nodes::describe(std::function<void(operate::cluster_facts)> done) {
     };
     for (const auto& [address, r] : refusals_)
       if (!r.why.empty() && !is_down(address)) q->facts.refusals.push_back({address, r.why});
-    for (const auto& o : probe_.objections())
-      q->facts.refusals.push_back(
-          {o.address, std::string("it ") + o.why + " (see store.postgresql.url)"});
+    for (const auto& o : probe_.objections()) {
+      const char* hint = o.is_too_old() ? "" : " (see store.postgresql.url)";
+      q->facts.refusals.push_back({o.address, std::string("it ") + o.why + hint});
+    }
     for (const roster::row& r : roster_.established(now_ms()))
       if (const auto other = others_.find(r.name);
           r.name != self_.node.name() && (other == others_.end() || !other->second.is_heard()))

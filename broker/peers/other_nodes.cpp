@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/log.hpp"
+#include "broker/peers/too_old.hpp"
 #include "broker/routing/cluster/hook.hpp"
 #include "broker/routing/inbox_gate.hpp"
 #include "cluster/frame.hpp"
@@ -83,13 +84,10 @@ peer_events other_nodes::make_events() {
                 });
               },
           .reached =
-              [this](const std::string& name, bool is_too_old) {
-                first().post([this, name, is_too_old] {
+              [this](const std::string& name, const std::string& its_version) {
+                first().post([this, name, its_version] {
+                  learn_version(name, its_version);
                   entry& e = others_[name];
-                  if (is_too_old && !e.is_too_old)
-                    log::error("node_too_old",
-                               {{"node", name}, {"why", absl::StrCat("it ", too_old_text)}});
-                  e.is_too_old = is_too_old;
                   e.reached = true;
                   if (e.last_expulsion.process != 0) caf::anon_send(e.actor, e.last_expulsion);
                   update_ready();
@@ -271,8 +269,11 @@ void other_nodes::note_introduction(const std::string& address, const proto::Hel
   ++asking_;
   confirm(theirs, [this, address, theirs](bool is_in_database) {
     --asking_;
-    if (!is_in_database)
-      return note_refusal(address, theirs, absl::StrCat("it ", seed_probe::copy_text));
+    if (!is_in_database) {
+      const char* why = theirs.has_process() ? seed_probe::copy_text : too_old_text;
+      if (!theirs.has_process()) log_too_old(theirs.node().name());
+      return note_refusal(address, theirs, absl::StrCat("it ", why));
+    }
     refusals_.erase(address);
     if (theirs.node().name() == self_.node.name())  // it is this node
       refusals_[address] = {.until_ms = ~0ull};
@@ -376,7 +377,7 @@ void other_nodes::act_on(const cluster::membership_effects::change& c) {
   if (e.may_be_alive) e.expelled = false;
   if (e.process.incarnation() != c.process.incarnation()) e.last_expulsion = {};
   e.process = c.process;
-  if (c.gone) e.reached = e.told = e.caught_up = e.is_too_old = e.serves = false;
+  if (c.gone) e.reached = e.told = e.caught_up = e.awaits_version = e.is_too_old = e.serves = false;
   if (database_ && c.gone && c.standing == cluster::standing::dead)
     database_->note_ended(c.process.name());
   company_ = std::any_of(others_.begin(), others_.end(),
@@ -435,7 +436,8 @@ void other_nodes::update_ready() {
   const bool refused = !hint.empty();
   const bool late = now_ms() > started_ms_ + patience_ms;
   const bool waits = std::ranges::any_of(others_, [](const auto& o) {
-    return o.second.is_heard() && !(o.second.reached && o.second.caught_up);
+    const entry& e = o.second;
+    return e.is_heard() && (!e.reached || !e.caught_up || e.awaits_version);
   });
   const bool hindered = late && waits;
   if (refused && hint != hint_) log::warn("node_waits", {{"why", hint}});

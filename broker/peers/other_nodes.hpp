@@ -126,16 +126,14 @@ class other_nodes {
   // How long a new node waits for its seeds.
   static constexpr uint64_t patience_ms = 10'000;
   static constexpr uint64_t absent_patience_ms = 2'000;  // for seeds that refuse a connection
-  static constexpr char too_old_text[] =
-      "runs version 0.7 or earlier, which this version does not support; upgrade all nodes to 0.8 "
-      "first";
 
   struct entry {
     peer_actor actor;
     proto::Member process;
     bool alive = false, reachable = true;
     bool reached = false;             // this node has connected to it
-    bool is_too_old = false;          // it has then shown that it is older than 0.8
+    bool awaits_version = false;      // this node has then asked for its version
+    bool is_too_old = false;          // it is older than 0.9
     bool serves = false;              // it was ready when this node asked it
     bool told = false;                // what its clients want
     bool asked = false;               // for what has waited on its disk
@@ -162,6 +160,8 @@ class other_nodes {
   void settle_unconfirmed();
   void admit(net::connection_ptr c, const proto::Hello& theirs, proto::Hello ours);
   void note_early_stage(const std::string& address, const proto::Hello& theirs, bool is_seed);
+  void learn_version(const std::string& name, const std::string& in_hello);
+  void note_version(const std::string& name, const std::string& told);
   std::string refusal_hint() const;
   bool is_known(const std::string& address) const;
   void meet(const proto::Hello& h);

@@ -6,6 +6,7 @@
 
 #include "base/log.hpp"
 #include "broker/peers/other_nodes.hpp"
+#include "broker/peers/too_old.hpp"
 #include "cluster/cluster_label.hpp"
 #include "cluster/frame.hpp"
 
@@ -77,9 +78,14 @@ void other_nodes::admit(net::connection_ptr c, const proto::Hello& theirs, proto
   confirm(theirs, [this, c, theirs, ours](bool is_in_database) mutable {
     if (c->closed()) return;
     if (is_in_database) return join(std::move(c), theirs, std::move(ours));
-    ours.set_refusal("one of the two nodes uses a copy of the other one's database");
-    log::error("node_refused",
-               {{"node", theirs.node().name()}, {"address", c->peer()}, {"why", ours.refusal()}});
+    const std::string& name = theirs.node().name();
+    if (theirs.has_process()) {
+      ours.set_refusal("one of the two nodes uses a copy of the other one's database");
+      log::error("node_refused", {{"node", name}, {"address", c->peer()}, {"why", ours.refusal()}});
+    } else {
+      ours.set_refusal("node " + name + " " + too_old_text);
+      log_too_old(name);
+    }
     // A link would not dial again soon after a refusal, and the database may only be slow.
     if (theirs.introduction()) cluster::append_frame(ours, {}, c->out());
     c->close();

@@ -21,9 +21,6 @@ void roster::read(const std::vector<row>& rows, uint64_t now_ms) {
 bool roster::confirms(const proto::Hello& h) const {
   return std::ranges::any_of(entries_, [&](const auto& known) {
     const entry& e = known.second;
-    if (!h.has_process())  // 0.8 gives only its name
-      return e.beat_seen_ms && !e.last.expelled && e.last.name == h.node().name() &&
-             e.last.process != own_process_;
     return e.last.process == h.process() &&
            (e.beat_seen_ms || (h.has_last_beat() && e.last.beat >= h.last_beat()));
   });

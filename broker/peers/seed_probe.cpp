@@ -95,6 +95,7 @@ const char* seed_probe::objection_of(const contact& c, const std::string& databa
   // Another cluster may have got the address of a registered node.
   if (h.cluster() != cluster::label_with_database(config_.name(), database_id))
     return c.is_seed ? other_database_text : nullptr;
+  if (!h.has_process()) return too_old_text;
   return nodes_.confirms(h) ? nullptr : copy_text;
 }
 
@@ -131,6 +132,9 @@ std::optional<seed_probe::verdict> seed_probe::decide(const std::string& databas
     if (awaits_absent && reactor_.now_ms() >= asked_ms_ + probe_deciding_every_ms) ask_all();
     return std::nullopt;
   }
+  if (std::ranges::none_of(objections_, &objection::is_too_old))
+    for (const objection& o : v.objections)
+      if (o.is_too_old()) log_too_old(contacts_[o.address].said.node().name());
   objections_ = v.objections;
   return v;
 }

@@ -1,5 +1,5 @@
 // What the seeds say about a database before this node writes to it (joining.cpp has the rule). The
-// probe only reads the first Hello of each seed, so neither side logs anything.
+// probe only reads the first Hello of each seed, so the seed logs nothing.
 //
 // other_nodes uses it before the node has a database. It runs on one reactor's thread.
 //   probe.begin();  while (!(verdict = probe.decide(read_database()))) ...;  probe.stop();
@@ -15,6 +15,7 @@
 
 #include "broker/peers/link.hpp"
 #include "broker/peers/roster.hpp"
+#include "broker/peers/too_old.hpp"
 #include "proto/config.pb.h"
 
 namespace dunlin {
@@ -39,6 +40,8 @@ class seed_probe {
   struct objection {
     std::string address;
     const char* why;
+
+    bool is_too_old() const { return why == &too_old_text[0]; }
   };
   struct verdict {
     std::vector<objection> objections = {};  // those of nodes that have a database come first

@@ -132,7 +132,7 @@ struct event_reader {
         return self.x->refuse({503, "ServiceUnavailable", "the history cannot be read"});
       for (auto e = page.events().rbegin(); e != page.events().rend(); ++e)
         if (!self.is_wanted || self.is_wanted(*e)) self.all->push_front(*e);
-      if (page.next().empty() || !self.x->node->has_history) return self.then(*self.all);
+      if (page.next().empty()) return self.then(*self.all);
       if (self.all->size() >= events_max || pages == pages_max)
         return self.x->refuse(
             wrong_parameter("there are more than 10000 events between BeginTime and EndTime; "
@@ -163,9 +163,7 @@ void trace_device(const exchange_ptr& x) {
     w.cut(out, *out.mutable_device_info_list());
     x->answer(out);
   };
-  // Nodes of version 0.4 reject the times.
-  const std::string query = x->node->has_history ? events_query(*wanted) : "max=1000";
-  event_reader{x, events_path("clients", (*x)["ClientId"]), query, answer}.read();
+  event_reader{x, events_path("clients", (*x)["ClientId"]), events_query(*wanted), answer}.read();
 }
 
 void trace_messages_in_history(const exchange_ptr& x, const window& w) {

@@ -196,7 +196,7 @@ void shard::match(std::string_view topic) {
   const bool is_removal = item.msg->retain() && item.msg->payload().empty();
   if (last_.control_character == 0 || is_removal) return;
   report_control_character(home(), from, last_.control_character, character_place::topic);
-  // A node of 0.8 would disconnect its MQTT 3.x publisher.
+  // Only the publisher's own node refuses the message.
   if (!taken && item.slot != core::incoming::no_slot && from.what != core::publisher::kind::peer)
     refusals.push_back({item.slot, reason::topic_name_invalid});
 }

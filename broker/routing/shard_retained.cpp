@@ -17,7 +17,7 @@ constexpr size_t retained_page_bytes = retained_part_page::bytes_max;
 constexpr size_t turn_messages = 1024;
 constexpr size_t turn_topics = 4096;  // looked at, whether or not they match
 
-// Release 0.8 has stored properties with control characters.
+// Messages that release 0.8 stored may have control characters in their properties.
 mqtt::message_ptr as_sent(const mqtt::message_ptr& kept) {
   const mqtt::message_ptr copy =
       kept->properties().empty() ? mqtt::message_ptr() : mqtt::without_control_properties(*kept);

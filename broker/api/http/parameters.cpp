@@ -94,7 +94,6 @@ query_parameter timestamp_ms(std::string name, uint64_t otherwise) {
   p.description =
       "In milliseconds since the epoch. A time such as 2027-01-31T12:00:00Z also works.";
   p.parse = [parse_number = p.parse](argument& a) {
-    // Other nodes get the rewritten text: version 0.5 accepts only a number.
     if (const auto ms = configuration::parse_utc(a.text))
       a.text = std::to_string(std::max<int64_t>(*ms, 0));
     return parse_number(a);

@@ -27,7 +27,7 @@ receiver_backlog to_backlog(const postgresql::row& r, const topic_settings& topi
   if (!r[8].is_null()) b.expires_in_s = count(8);
   core::amount capacity{l.messages_max, l.bytes_max};
   core::store_space space{.used = {0, count(11)},
-                          .limit = {core::unlimited.messages, r[12].boolean() ? l.space_max : 0}};
+                          .limit = {core::unlimited.messages, l.space_max}};
   if (const auto shared = r[1].boolean() ? mqtt::parse_shared(b.name) : std::nullopt) {
     b.of = receiver_backlog::kind::group;
     capacity = l.of_group(b.name);
@@ -37,7 +37,7 @@ receiver_backlog to_backlog(const postgresql::row& r, const topic_settings& topi
     if (own && (own->queue_messages_max || own->queue_bytes_max)) space = {};
   }
   b.drops_oldest = l.drops_oldest && !b.blocks;
-  capacity.bytes = std::min(capacity.bytes, count(13));
+  capacity.bytes = std::min(capacity.bytes, count(12));
   const core::amount base =
       space.has_long_queues() ? core::amount{count(5), count(6)} : core::amount{};
   b.room = core::room_left_of(b.length, base, capacity, space, row_bytes);

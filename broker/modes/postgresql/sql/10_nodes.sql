@@ -133,6 +133,7 @@ CREATE FUNCTION join_cluster(p uuid, node_name text, lanes int, first_serial big
                              accepts_less bool)
 RETURNS TABLE(node_id int, cluster_id uuid) LANGUAGE plpgsql SET lock_timeout = '1s' AS $$
 BEGIN
+  -- The functions of release 0.9 read keeps_backlogs.
   INSERT INTO node(process, name, checks_secret, lease_ms, keeps_backlogs, asynchronous_commit)
     VALUES (p, node_name, true, lease, true, accepts_less)
     ON CONFLICT (process) DO UPDATE SET name = node_name WHERE NOT node.expelled
@@ -145,7 +146,7 @@ BEGIN
 END $$;
 
 -- `confirmed` is the value of node.beat that the caller has last seen committed. Unless the
--- node `renews` its lease, the other nodes see it as silent. The lease of release 0.4 is 4 s.
+-- node `renews` its lease, the other nodes see it as silent.
 CREATE FUNCTION beat(p uuid, confirmed bigint, routes bigint, own_address text, renews bool,
                      reports_work bool, has_own_backend bool)
 RETURNS TABLE(id int, name text, address text, beat bigint, routes_seen bigint, expelled bool,

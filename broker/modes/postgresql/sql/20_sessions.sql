@@ -150,7 +150,7 @@ END $$;
 
 -- The placeholder of a withheld member keeps a group too (broker/session/connect/withheld.hpp). Its row
 -- has option_withheld(), the key of its own text, and the group's id as its route. So nothing that
--- looks for members finds it, also in release 0.8.
+-- looks for members finds it.
 CREATE FUNCTION drop_group_if_unused(g uuid) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE s session;
 BEGIN

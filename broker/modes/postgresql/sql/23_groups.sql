@@ -117,7 +117,7 @@ DECLARE g session; moved int := cardinality(lasts); base bigint;
 BEGIN
   SELECT * INTO g FROM session WHERE id = group_id FOR UPDATE;
   IF NOT FOUND THEN RETURN false; END IF;
-  -- deal() of release 0.8 would lose messages at negative positions.
+  -- Positions never become negative.
   IF to_front AND g.acked >= moved THEN
     base := g.acked - moved; g.acked := base; g.sent := base;
   ELSE

@@ -96,7 +96,7 @@ BEGIN
   s.acked := greatest(s.acked, coalesce((SELECT c.last - c.count FROM chunk c
     WHERE c.queue = s.queue AND c.last > s.acked ORDER BY c.last LIMIT 1), s.next));
   s.sent := greatest(s.sent, s.acked);
-  -- A node counts and logs them. With a client_id, release 0.7 would report that the session has ended.
+  -- A node counts and logs them. The row has no client_id, because the session has not ended.
   IF lost > 0 THEN
     INSERT INTO ended_session(queue, reason, messages, overflowed, expired)
       VALUES (nextval('claim_number'), 'purged ' || encode(s.client_id, 'hex'), lost, 0, 0);

@@ -319,7 +319,7 @@ END $$;
 -- has its process as the key. The item with the nil UUID is the cluster's record.
 
 -- The record as it should be now. It gains a protection when all running nodes have it, and loses
--- one when none has it. A node without an item may run release 0.7, so it prevents both.
+-- one when none has it. A node that has no item yet prevents both.
 CREATE FUNCTION cluster_protections() RETURNS text[] LANGUAGE plpgsql AS $$
 BEGIN
   RETURN ARRAY(

@@ -2,7 +2,7 @@
 -- and the ends of sessions (broker/modes/postgresql/inbox/drops.hpp).
 
 -- These columns are valid only while `drops_queue` equals `queue`, because a clean start keeps the
--- row, and version 0.4 does not reset them.
+-- row.
 ALTER TABLE session
   ADD drops_queue bigint,
   ADD dropped bigint,                   -- for all reasons

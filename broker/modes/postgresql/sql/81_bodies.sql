@@ -1,7 +1,8 @@
 -- A message with many receivers is stored once, in `body`, and counts once in queued_bytes().
 --
 -- Functions call count_bytes() with the `size` of a chunk, which includes its body. Triggers correct
--- that, so the total is also right when the functions of version 0.4 append or delete the chunk.
+-- that, so the total is right whichever function appends or deletes the chunk. A reference count that
+-- the sweep corrects would leave the total too low until that sweep.
 
 ALTER TABLE body ADD digest bytea;      -- SHA-256 of `message`; NULL if version 0.4 has stored it
 CREATE INDEX ON body(digest) WHERE digest IS NOT NULL;

@@ -18,11 +18,9 @@ BEGIN
     - CASE WHEN counts_spools THEN 0 ELSE (SELECT coalesce(sum(bytes), 0) FROM spool_source) END;
 END $$;
 
--- What is left of the space for declared groups, whose part is the largest. A node of release 0.8
--- would drop every message for a long queue.
+-- What is left of the space for declared groups, whose part is the largest.
 CREATE FUNCTION space_left(space_max bigint, used bigint) RETURNS bigint LANGUAGE plpgsql AS $$
 BEGIN
-  IF EXISTS (SELECT FROM node WHERE NOT expelled AND NOT keeps_backlogs) THEN RETURN 0; END IF;
   RETURN greatest(space_max / 8 * 7 - used, 0);
 END $$;
 

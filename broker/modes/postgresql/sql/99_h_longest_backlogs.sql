@@ -24,14 +24,13 @@ END $$;
 CREATE FUNCTION describe_backlogs(declared uuid[], total_bytes_max bigint, counts_spools bool)
 RETURNS TABLE(receiver bytea, is_group bool, is_connected bool, length_messages bigint, length_bytes bigint,
               base_of_messages bigint, base_of_bytes bigint, oldest_s bigint, expires_in_s bigint,
-              lifetime_s bigint, lost bigint, used bigint, keeps_long_queues bool, room_bytes bigint)
+              lifetime_s bigint, lost bigint, used bigint, room_bytes bigint)
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off AS $$
 DECLARE s session; rooms queue_room;
 BEGIN
   FOR s IN SELECT * FROM session t WHERE t.id = ANY(declared || (SELECT longest FROM census)) AND t.messages > 0 LOOP
     IF used IS NULL THEN
       used := used_space(counts_spools); rooms := room_of_queues(total_bytes_max, 0);
-      keeps_long_queues := space_left(8, 0) > 0;
     END IF;
     receiver := name_of(s); is_group := s.client_id IS NULL;
     is_connected := CASE WHEN is_group THEN has_connected_member(s.id) ELSE s.node IS NOT NULL END;

@@ -1,7 +1,7 @@
 -- Nodes whose process seems to have ended. decisions/2027-01-05-fence-at-once-and-expel-later.md
 --
 -- A fenced node can neither write nor beat, so claim() takes its sessions. Its lease may still run,
--- so everything else waits for its expulsion. So does a claim of release 0.8.
+-- so everything else waits for its expulsion.
 
 -- `locked_on` identifies the primary on which the connection of the last beat held the node's lock.
 ALTER TABLE node ADD fenced bool NOT NULL DEFAULT false, ADD locked_on timestamptz;

@@ -20,8 +20,8 @@ TEST(ProtoJson, AnAnswerMayHaveFieldsOfANewerVersion) {
   EXPECT_EQ(from_answer(newer, into), std::nullopt);
   EXPECT_NE(from_json(newer, into), std::nullopt) << "in a request it is a mistake";
 }
-TEST(NodeCalls, AGetAsksANodeOfTheLastReleaseForAllFields) {
-  EXPECT_EQ(to_call({.method = "GET", .path = "/api/v1/clients"}).body(), "takes new fields");
+TEST(NodeCalls, ACallHasTheBodyOfItsRequest) {
+  EXPECT_EQ(to_call({.method = "GET", .path = "/api/v1/clients"}).body(), "");
   EXPECT_EQ(to_call({.method = "POST", .path = "/api/v1/bans", .body = "{}"}).body(), "{}");
 }
 TEST(ProtoJson, ErrorsNameTheFieldInTheWordsOfTheRequest) {

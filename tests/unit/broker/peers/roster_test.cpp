@@ -25,10 +25,8 @@ TEST(Roster, OnlyAHeartbeatConfirmsARow) {
   EXPECT_FALSE(r.confirms(hello_of_process(nullptr)));
   r.read({roster_row(6)}, 300);
   EXPECT_TRUE(r.confirms(hello_of_process("process")));
-  EXPECT_TRUE(r.confirms(hello_of_process(nullptr)));
+  EXPECT_FALSE(r.confirms(hello_of_process(nullptr))) << "a name is not enough";
   EXPECT_FALSE(r.confirms(hello_of_process("another")));
-  r.read({roster_row(6, true)}, 400);
-  EXPECT_FALSE(r.confirms(hello_of_process(nullptr)));
 }
 
 TEST(Roster, ANodeWithoutALeaseNeedsItsLastHeartbeat) {
