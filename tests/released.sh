@@ -9,7 +9,7 @@ kept=$DUNLIN_CACHE/released/$commit
 if [ ! -x "$kept/dunlin" ]; then
   mkdir -p "$kept/source"
   git archive "$commit" | tar -x -C "$kept/source"
-  tools/setup.sh build released </dev/null >&2 # the compiler that it was released with
-  (cd "$kept/source" && run_bazel build --repo_env=CC=/usr/bin/gcc //broker:dunlin && cp bazel-bin/broker/dunlin .. && bazel clean --expunge) >&2
+  tools/setup.sh build </dev/null >&2
+  (cd "$kept/source" && run_bazel build //broker:dunlin && cp bazel-bin/broker/dunlin .. && bazel clean --expunge) >&2
 fi
 echo "$kept"

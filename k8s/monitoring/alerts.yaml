@@ -322,7 +322,6 @@ groups:
       summary: "The rule {{ $labels.rule }} at {{ or $labels.pod $labels.instance }} has deleted {{ $value | humanize }} dead letters to make room."
       runbook: "Those messages are lost. Fix the cause of the dead letters, or raise dead_letters_max and dead_letter_bytes_max."
   - alert: DunlinCertificateExpires
-    # Nodes before 0.8 lack the time of issue, so only the 14 days apply to them.
     expr: >-
       dunlin_tls_certificate_expires_seconds - time() < 14 * 86400
       unless dunlin_tls_certificate_expires_seconds - time() >= (dunlin_tls_certificate_expires_seconds - dunlin_tls_certificate_issued_seconds) / 4

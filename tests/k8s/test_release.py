@@ -14,30 +14,13 @@ from release import SMALL
 
 pytestmark = [pytest.mark.local, pytest.mark.timeout(600)]
 CURRENT = yaml.safe_load((CHART / "Chart.yaml").read_text())["appVersion"]
-SESSIONS, LOGINS = "where sessions are stored", "who may connect"
 
 
 def install(release, pods, **values):
-    """With values that rely on the defaults of that release."""
     assert CURRENT != RELEASED_VERSION, "both images would have the same name"
-    release.helm("install", RELEASED_CHART, exact=True, resources=SMALL, **values)
+    release.helm("install", RELEASED_CHART, resources=SMALL, **values)
     release.await_rollout(pods)
     assert release.versions() == {RELEASED_VERSION}
-
-
-def take_the_upgrade_step(release, missing, **configuration):
-    """Without it, the upgrade changes nothing and says why. The last release accepts the step."""
-
-    def state():
-        objects = release.get("statefulsets,deployments,configmaps")["items"]
-        return [(o["metadata"].get("generation"), o.get("data")) for o in objects]
-
-    before = state()
-    with pytest.raises(AssertionError, match=rf"the values do not state {missing}\."):
-        release.helm("upgrade", CHART, "--reuse-values")
-    assert state() == before
-    step = {"access": {"anonymous": True}, **configuration}
-    release.helm("upgrade", RELEASED_CHART, "--reuse-values", configuration=step)
 
 
 def change(release, pods, version, *command, **values):
@@ -76,7 +59,6 @@ def test_a_postgresql_cluster_is_upgraded_and_rolled_back(release, postgresql):
     fleet = Fleet(lambda: [address], pairs=4)
     try:
         fleet.start()
-        take_the_upgrade_step(release, LOGINS)
         change(release, 3, CURRENT, "upgrade", CHART, "--reuse-values", **added)
         fleet.await_progress()
         change(release, 3, RELEASED_VERSION, "rollback")
@@ -86,23 +68,17 @@ def test_a_postgresql_cluster_is_upgraded_and_rolled_back(release, postgresql):
 
 
 @pytest.mark.parametrize(
-    ("values", "pods", "offline_max", "missing", "added"),
-    [
-        ({}, 3, 1.0, f"{SESSIONS} and {LOGINS}", {"store": {"sessions": "disk"}}),
-        ({"components": []}, 1, 30.0, LOGINS, {}),
-    ],
+    ("values", "pods", "offline_max"),
+    [({}, 3, 1.0), ({"components": []}, 1, 30.0)],
     ids=["default", "single"],
 )
-def test_nodes_with_volumes_are_upgraded_and_rolled_back(
-    release, values, pods, offline_max, missing, added
-):
+def test_nodes_with_volumes_are_upgraded_and_rolled_back(release, values, pods, offline_max):
     def await_progress():
         goals = [(r, s.sent) for r, s in zip(devices.receivers, devices.senders, strict=True)]
         wait_until(lambda: all(n in r.came for r, n in goals), 30, devices.summary, every=0.5)
 
     install(release, pods, **values)
     with Devices(release.address()) as devices:
-        take_the_upgrade_step(release, missing, **added)
         change(release, pods, CURRENT, "upgrade", CHART, "--reuse-values")
         await_progress()
         change(release, pods, RELEASED_VERSION, "rollback")

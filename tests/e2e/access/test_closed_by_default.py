@@ -153,17 +153,9 @@ def test_a_cluster_must_name_its_store(deploy):
 def test_a_cluster_without_a_secret_upgrades_and_rolls_back(deploy, dunlin_bin):
     nodes = deploy(start=False)
     for node in nodes:
-        del by_default(node, **USERS).config["cluster"]["secret"]
+        by_default(node, **USERS, anonymous=True).config["cluster"]["secret"] = ""
         node.binary = RELEASED
     deploy.start()
-    nodes[0].binary = dunlin_bin
-    assert dunlin(nodes[0], "check")[0] == 2
-    nodes[0].binary = RELEASED
-
-    for node in nodes:
-        node.config["cluster"]["secret"] = ""
-        rewrite(node, access=USERS | {"anonymous": True})
-        assert dunlin(node, "reload")[0] == 0
     for binary in (dunlin_bin, RELEASED):
         for node in nodes:
             node.stop()

@@ -1,44 +1,64 @@
-"""A node of 0.7 or earlier is named. It keeps a starting node unready, but no node that serves."""
+"""A node of 0.8 or earlier is named. It keeps a starting node unready, but no node that serves."""
 
 import contextlib
+import itertools
+import re
 import socket
 import struct
 
 import pytest
 
-from kit.deployment import both_clusters
+from kit.deployment import NO_DATABASE, both_clusters, deployments
 from kit.node import wait_until
 from kit.relay import Relay
 from kit.rules import command
 from kit.stranger import decode, frame
 
-pytestmark = [pytest.mark.dunlin, both_clusters]
-STAGE = 17  # the field of Hello that 0.8 has added
-TOO_OLD = "runs version 0.7 or earlier"
+pytestmark = pytest.mark.dunlin
+PROCESS, VERSION = 19, 21  # the fields of Hello that 0.9 and 1.0 have added
+TOO_OLD = "runs version 0.8 or earlier"
 
 
-class OldPort(Relay):
-    """The node behind it responds to a handshake with two Hellos that lack the stage."""
+class Disguise(Relay):
+    """Leads to the cluster port of `listener`, and makes one side appear to run `version`."""
+
+    def __init__(self, listener, version, disguises_listener):
+        self.version, self.disguises_listener = version, disguises_listener
+        super().__init__(int(listener.config["cluster"]["listen"].rsplit(":", 1)[1]))
+        self.address = listener.config["cluster"]["advertise"] = f"127.0.0.1:{self.port}"
 
     def _pump(self, a, b):
         with contextlib.suppress(OSError, struct.error):
-            for _ in range(2 if a.getpeername()[1] == self.to else 0):
-                size, _ = struct.unpack("<II", a.recv(8, socket.MSG_WAITALL))
-                hello = decode(a.recv(size, socket.MSG_WAITALL))
-                hello.pop(STAGE, None)
-                b.sendall(frame(hello))
+            if (a.getpeername()[1] == self.to) == self.disguises_listener:
+                self._rewrite_frames(a, b)
         super()._pump(a, b)
+
+    def _rewrite_frames(self, a, b):
+        hellos = 2 if self.disguises_listener else 1
+        lacks = {VERSION} if self.version == "0.9.0" else {PROCESS, VERSION}
+        in_response = b'"version":"%s"' % self.version.encode()
+        for n in itertools.count():
+            sizes = a.recv(8, socket.MSG_WAITALL)
+            data = a.recv(struct.unpack("<II", sizes)[0], socket.MSG_WAITALL)
+            if n < hellos:
+                b.sendall(frame({k: v for k, v in decode(data).items() if k not in lacks}))
+            else:
+                b.sendall(sizes + re.sub(rb'"version":"\d\.\d\.\d"', in_response, data))
 
 
 @pytest.fixture
-def nodes(deploy):
-    new, old = deploy(start=False)
-    port = OldPort(int(old.config["cluster"]["listen"].rsplit(":", 1)[1]))
-    address = f"127.0.0.1:{port.port}"
-    old.config["cluster"] |= {"advertise": address, "seeds": [new.config["cluster"]["listen"]]}
-    new.config["cluster"]["seeds"] = [address]
-    yield new, old
-    port.cut()
+def make_pair(deploy):
+    with contextlib.ExitStack() as stack:
+
+        def make(version):
+            new, old = deploy(start=False)
+            for node, other in (new, old), (old, new):
+                port = Disguise(other, version, disguises_listener=other is old)
+                stack.callback(port.cut)
+                node.config["cluster"]["seeds"] = [port.address]
+            return new, old
+
+        yield make
 
 
 def start(node):
@@ -46,24 +66,45 @@ def start(node):
     node.await_ready()
 
 
-def test_a_starting_node_stays_unready_until_the_old_one_has_gone(nodes):
-    new, old = nodes
+def readiness(node):
+    return node.api.get("/readyz")[1]
+
+
+@both_clusters
+def test_a_starting_node_stays_unready_until_the_old_one_has_gone(make_pair):
+    new, old = make_pair("0.8.0")
     start(old)
     new.launch_only()
     new.await_log("node_too_old")
-    wait_until(lambda: f"node n2 {TOO_OLD}" in new.api.get("/readyz")[1])
-    assert not new.api.ready()
+    wait_until(lambda: TOO_OLD in readiness(new))
+    assert not new.api.ready() and "store.postgresql.url" not in readiness(new)
     old.stop()
     new.await_ready()
 
 
-def test_a_node_that_serves_names_the_old_one_and_goes_on(nodes):
-    new, old = nodes
+@both_clusters
+def test_a_node_that_serves_names_the_old_one_and_goes_on(deploy, make_pair):
+    new, old = make_pair("0.8.0")
     new.config["cluster"]["seeds"] = [new.config["cluster"]["listen"]]
     start(new)
-    start(old)
+    old.launch_only()
     new.await_log("node_too_old")
-    wait_until(lambda: '"lacksRules":true' in new.api.get("/api/v1/cluster")[1])
+    if deploy.database:
+        wait_until(lambda: f"node n2 {TOO_OLD}" in readiness(old))
+        wait_until(lambda: TOO_OLD in new.api.get("/api/v1/cluster")[1])
+        assert TOO_OLD in command(new, "cluster", "status")
+    else:
+        old.await_ready()
+        wait_until(lambda: '"lacksRules":true' in new.api.get("/api/v1/cluster")[1])
+        new.cluster.await_forwarding()
+        assert f"n2 {TOO_OLD}" in command(new, "cluster", "status")
     assert new.api.ready()
+
+
+@deployments(NO_DATABASE)
+def test_a_node_of_0_9_is_accepted_although_its_hello_has_no_version(make_pair):
+    new, old = make_pair("0.9.0")
+    start(old)
+    start(new)
     new.cluster.await_forwarding()
-    assert f"n2 {TOO_OLD}" in command(new, "cluster", "status")
+    assert "node_too_old" not in new.log()

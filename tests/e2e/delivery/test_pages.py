@@ -283,34 +283,16 @@ def test_pages_are_imported_into_postgresql(deploy, tmp_path):
 
 @needs_released
 @deployments(DISK)
-def test_the_last_release_gets_the_directory_back_when_the_pages_are_gone(deploy):
-    node = deploy.single({})
-    program, node.binary = node.binary, RELEASED
-    restart(node, "stop")
+def test_each_release_reads_the_pages_of_the_other(deploy):
+    node = deploy.single(SMALL)
+    this = node.binary
     offline(node, "backend", "up/#")
-    send(node, range(MESSAGES))
-    node.binary = program
-    rewrite(node, **SMALL)
-    restart(node, "stop")
-    await_pages(node)
-    node.stop()
-
-    def files():
-        return {f: f.read_bytes() for f in node.data_dir.rglob("*") if f.is_file()}
-
-    before, node.binary = files(), RELEASED
-    code, _, error = dunlin(node, "serve")
-    assert code != 0
-    assert "was written by dunlin 0.9.0" in error
-    assert files() == before
-
-    node.binary = program
-    node.start()
-    backend = stored(node, "backend")
-    assert take(backend, MESSAGES) == list(range(MESSAGES))
-    backend.disconnect()
-    await_equal(lambda: metric(node, "store_paged_messages"), 0)
-    send(node, range(10))
-    node.binary = RELEASED
-    restart(node, "stop")
-    assert take(stored(node, "backend"), 10) == list(range(10))
+    for reader in (RELEASED, this):
+        send(node, range(MESSAGES))
+        await_pages(node)
+        node.binary = reader
+        restart(node, "stop")
+        backend = stored(node, "backend")
+        assert take(backend, MESSAGES) == list(range(MESSAGES))
+        backend.disconnect()
+        await_equal(lambda: metric(node, "store_paged_messages"), 0)

@@ -143,14 +143,12 @@ def production_values_of(released):
 
 @pytest.mark.parametrize("values", [*RELEASED_VALUES, production_values_of(RELEASED_CHART)])
 def test_released_values_give_the_objects_of_the_last_release(values, tmp_path):
-    """Only the version and the timeouts of an Ingress may differ."""
+    """Only the version may differ."""
     version = yaml.safe_load((CHART / "Chart.yaml").read_text())["appVersion"]
 
     def comparable(chart):
         made = render(chart, **values)
         made.get("Secret dunlin-cluster", {}).pop("data", None)  # random
-        for ingress in (o for o in made.values() if o["kind"] == "Ingress"):
-            ingress["metadata"]["annotations"] |= TIMEOUTS
         return json.loads(json.dumps(made).replace(version, RELEASED_VERSION))
 
     released = comparable(RELEASED_CHART)

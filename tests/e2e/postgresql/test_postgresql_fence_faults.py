@@ -215,30 +215,17 @@ def test_commands_continue_across_a_false_fence(database, make_firewall):
 
 
 @needs_released
-def test_the_release_waits_for_the_expulsion_of_a_fenced_node(database, make_node):
-    old = member(make_node, "old", database.config(), RELEASED).await_ready()
-    new, killed = (member(make_node, n, database.config()).await_ready() for n in ("new", "killed"))
-    await_live_peers([old, new, killed], [2, 2, 2])
-    devices = [stored(killed, name) for name in "ab"]
-    for device in devices:
-        device.subscribe("t", 2)
-    await_beats(database, but="old")
-    killed.kill9()
-    assert clean(old, "p").publish_acked("t", "x", 2) == 0
-    assert stored(new, "a").take().payload == b"x"
-    assert fenced(database) == ["killed"]
-    assert stored(old, "b").take().payload == b"x"
-    assert expelled(database) == ["killed"]
-
-
-@needs_released
-def test_a_node_of_the_release_is_never_fenced(database, make_firewall):
-    wall = make_firewall(database)
-    old, new = wall.add(LONG_LEASE, RELEASED), wall.add(LONG_LEASE)
-    device = subscribed(old)
+@pytest.mark.parametrize("killed_is_old", [False, True])
+def test_each_release_fences_a_killed_node_of_the_other(database, make_node, killed_is_old):
+    config = merge(database.config(), LONG_LEASE)
+    old = member(make_node, "old", config, RELEASED).await_ready()
+    new = member(make_node, "new", config).await_ready()
+    killed, other = (old, new) if killed_is_old else (new, old)
     await_live_peers([old, new], [1, 1])
-    await_beats(database, but="n1")
-    wall.reject_database(old)
-    wall.reject_cluster_port()
-    await_beats(database, but="n1")
-    assert_unharmed(wall, device)
+    device = stored(killed, "device")
+    device.subscribe("t", 2)
+    await_beats(database)
+    killed.kill9()
+    assert clean(other, "p").publish_acked("t", "x", 2) == 0
+    assert stored(other, "device").take().payload == b"x"
+    assert (fenced(database), expelled(database)) == (["old" if killed_is_old else "new"], [])

@@ -193,7 +193,7 @@ def test_a_broadcast_counts_once_whoever_frees_it(database, make_node):
     await_offline(database)
     assert 200_000 < total(database) < 201_000
     node.stop()  # its own deletions could deadlock with the following one
-    # As version 0.4 does it: it subtracts the whole size of each chunk.
+    # As the functions do it: they subtract the whole size of each chunk.
     database.sql("""
         WITH gone AS (DELETE FROM dunlin.chunk RETURNING size)
           SELECT set_config('dunlin.bytes', (-sum(size))::text, true) FROM gone;

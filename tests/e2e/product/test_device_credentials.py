@@ -330,15 +330,13 @@ def test_a_file_with_an_error_changes_nothing(deploy):
 
 @needs_released
 @deployments(POSTGRESQL)
-def test_a_node_of_the_last_release_is_not_given_what_it_would_ignore(deploy):
+def test_nodes_of_both_releases_store_and_apply_a_role(deploy):
+    """The last release stores a role only if the other nodes list the feature device_roles."""
     new, old = deploy(CONFIG, start=False)
-    new.config["product"] = CONFIG["product"] | {"device_role": "own"}
     old.binary, new.api.key, old.api.key = RELEASED, ADMIN, ADMIN
     deploy.start()
-    assert import_file(new, f"client_id,key,secret\n{LOCK},k,s\n")[0] == 0
-    await_change([new, old])
-    assert reason(old, {"clientId": LOCK, "key": "k", "secret": "s"}) == 0
-    assert refusal(new, role="own") == refusal(new, graceS=60) == 409
-    assert refusal(old, role="own") == refusal(old, graceS=60) == 400
-    assert "first upgrade all nodes" in dunlin(new, "devices", "role", LOCK, "own")[2]
-    wait_until(lambda: "product.device_role" in "".join(dunlin(new, "cluster", "status")[1:]))
+    for client_id, here, there in (LOCK, new, old), (OTHER, old, new):
+        device = put(here, client_id, role="own")
+        await_change([here, there], client_id)
+        assert may_publish(there, device, f"home/{client_id}/state")
+        assert not may_publish(there, device, "home/another/state")

@@ -278,8 +278,7 @@ def meters_wait_and_sleep(scene):
     backend.join()
     scene.offer(devices, 2200)
     scene.run(5)
-    # 20 readings take about 2 s. Version 0.7 begins a wait anew when its publisher leaves, so
-    # chance would decide between 2 s and 4 s for a meter with so many.
+    # 20 readings take about 2 s, so the meters that leave have more than they can publish.
     for n in range(6):
         scene.visit("meters publish", "up/meter", 30, linger=2, politely=n % 2 == 0, window=30)
     scene.visit("a meter stays", "up/meter", 20, linger=4.5)
