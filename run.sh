@@ -102,7 +102,8 @@ install_and_build() {
   ((build || ${#groups[@]} > 2)) && { tools/setup.sh "${groups[@]}" </dev/null 9>&- || exit 1; }
   if ((build)); then
     trim_cache
-    stage "build (the first one takes 5 to 10 minutes on two cores)" 3600 run_bazel build //broker:dunlin 9>&- || exit 1
+    [ -x $NODE ] || say "The first build compiles everything. README.md says how long that takes."
+    stage build 3600 run_bazel build //broker:dunlin 9>&- || exit 1
     ln -sfn "$(bazel_info bazel-bin)/broker/dunlin" $NODE
   fi
   [ -x $NODE ] || fail "nothing is built yet: run ./run.sh without --no-build"

@@ -58,5 +58,12 @@ sh_test(
     name = "setup_test",
     size = "small",
     srcs = ["setup_selftest.sh"],
-    data = ["lib.sh", "setup.sh", "toolchains.sh", "//:.python-version"],
+    data = ["lib.sh", "probe_compiler.sh", "setup.sh", "toolchains.sh", "//:.python-version"],
+)
+
+sh_test(
+    name = "rocketmq_loopback_test",
+    size = "small",
+    srcs = ["rocketmq/loopback_selftest.sh"],
+    data = ["rocketmq/loopback.c"],
 )

@@ -36,7 +36,7 @@ ln -sf dunlin "$program-load" # see broker/main.cpp
 loader=$(loader_of "$program")
 [ -e "$root$(dirname "$loader")" ] || mkdir "$root$(dirname "$loader")"
 cp -L "$loader" "$root$loader"
-copy_glibc "$program" "$root/usr/lib" "$root/usr/lib/$(gcc -print-multiarch)/gconv"
+copy_glibc "$program" "$root/usr/lib" "$root/usr/lib/$("${CC:-gcc}" -print-multiarch)/gconv"
 documents=$root/usr/share/doc/dunlin
 install -D -m 644 LICENSE "$documents/copyright"
 mv "$root/usr/licenses" "$documents/"

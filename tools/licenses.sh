@@ -14,7 +14,7 @@ for file in "$@"; do
   [[ ${file##*/} = lib@(stdc++|gcc_s).so* ]] || files+=("$file")
 done
 while read -r header; do
-  for file in /usr/include/{,"$(gcc -print-multiarch)"/}"$header"; do
+  for file in /usr/include/{,"$("${CC:-gcc}" -print-multiarch)"/}"$header"; do
     if [ -e "$file" ]; then files+=("$file"); fi
   done
 done < <(sed -n '/^_HEADERS/,/^]/s/^ *"\(.*\)",$/\1/p' third_party/installed.bzl)
@@ -31,7 +31,7 @@ mkdir -p "$to/common-licenses"
 Dunlin includes these libraries, unchanged, as Debian has built them. Each one's license is in the file of its name.
 Where a license refers to /usr/share/common-licenses, see common-licenses in this folder.
 To get the source code, run "apt-get source NAME=VERSION", or see https://snapshot.debian.org.
-libstdc++ and libgcc_s are not Debian's, but those of GCC $(gcc -dumpfullversion) (https://gcc.gnu.org). Their license is in the file gcc.
+libstdc++ and libgcc_s are not Debian's, but those of GCC $("${CC:-gcc}" -dumpfullversion) (https://gcc.gnu.org). Their license is in the file gcc.
 
 T
 install -m 644 /usr/share/doc/libstdc++6/copyright "$to/gcc"

@@ -19,6 +19,7 @@
 #   container   the port relay of ./run.sh --container
 #   kubernetes  what a Kubernetes needs that runs on this machine (tests/k8s)
 # It only checks GCC, Python, Java, Maven, Node.js, Go and Rust, which are newer than Debian's: see tools/toolchains.sh.
+# With SETUP_TOOLCHAINS=install, it installs those that the groups need. It leaves the services of new packages stopped and disabled.
 # You may run it again: it installs only what dpkg does not list. An installation may stall for SETUP_TIMEOUT seconds (default 1200).
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
@@ -35,12 +36,12 @@ BAZEL=('bazel-bootstrap>=4.2' bazel-rules-java bazel-rules-proto bazel-platforms
 RUN=(mosquitto-clients curl iproute2)
 ROCKETMQ=(+java +maven +gcc libc6-dev curl iproute2 procps)
 POSTGRESQL='postgresql>=15'
-E2E=(+python "${ROCKETMQ[@]}" "$POSTGRESQL" openssl python-is-python3) # Bazel 4 starts tests with `python`
+E2E=(+python "${ROCKETMQ[@]}" "$POSTGRESQL" openssl)
 SERVERS=("${RUN[@]}" pgbouncer haproxy mosquitto prometheus e2fsprogs strace
   libpython3-dev) # the OpenTelemetry collector needs the shared library, whose own package has a version in its name
 CLIENTS=(+node +go +rust chromium chromium-sandbox libmosquitto-dev libmbedtls-dev libpaho-mqtt-dev)
 DEV=(clang-22 lld-22)
-LINT=("${DEV[@]}" clang-tidy-22 clang-format shellcheck yamllint)
+LINT=("${DEV[@]}" clang-tidy-22 clang-format-22 shellcheck +python +node)
 SANITIZE=("${DEV[@]}" libclang-rt-22-dev llvm-22)
 PACKAGE=(binutils ca-certificates dpkg-dev mmdebstrap skopeo)
 KUBERNETES=(runc containerd containernetworking-plugins iptables nftables openssl curl +gcc +go libc6-dev)
@@ -107,9 +108,12 @@ choose() { # requirement -> its first alternative that has a suitable version
   return 1
 }
 
+packages_with_status() { # regular expression -> lines of "package version"
+  dpkg-query -W -f='${db:Status-Status} ${Package} ${Version}\n' | sed -nE "s/^($1) //p"
+}
 missing_of() { # requirements -> those that no installed package meets
   local requirement
-  read_versions < <(dpkg-query -W -f='${db:Status-Status} ${Package} ${Version}\n' | sed -n 's/^installed //p')
+  read_versions < <(packages_with_status installed)
   for requirement in $1; do choose "$requirement" >/dev/null || echo "$requirement"; done
 }
 
@@ -136,6 +140,19 @@ forbid_services() {
   $ROOT chmod 755 $POLICY
 }
 
+# Debian also enables the service, for the next boot. An interrupted installation counts too.
+unpacked_packages() { packages_with_status 'installed|unpacked|half-[a-z]+|triggers-[a-z]+' | cut -d' ' -f1 | sort -u; }
+disable_new_services() { # the packages that were there before
+  local file
+  for file in $(comm -13 <(echo "$1") <(unpacked_packages) | xargs -r dpkg-query --listfiles |
+    grep -E '^(/usr)?/lib/systemd/system/[^/]+\.(service|socket|timer|path)$|^/etc/init\.d/.'); do
+    case $file in
+      /etc/*) $ROOT update-rc.d "${file##*/}" disable ;;
+      *) ! command -v systemctl || $ROOT systemctl disable "${file##*/}" ;;
+    esac >/dev/null 2>&1 || say "warning: the new service ${file##*/} could not be disabled, and may start at the next boot." >&2
+  done
+}
+
 apt_update() {
   local try
   for try in 1 2 3; do
@@ -152,38 +169,40 @@ apt_install() { # packages...
     -o Dpkg::Use-Pty=0 install -y --no-install-recommends "$@"
 }
 
+install_missing() { # requirements, groups...
+  local packages
+  ROOT=
+  if [ "$(id -u)" = 0 ]; then
+    # Root may run this for the owner of the tree, who must still be able to write the logs there.
+    [ -O . ] || STAGE_LOGS=$(mktemp -d)
+  else
+    sudo true 2>/dev/null || fail "packages are missing: $(paste -sd' ' <<<"$1")
+Run this command as root, and then try again. Nothing else needs root.
+  ${CC:+$(printf 'CC=%q ' "$CC")}$(printf %q "$PWD/tools/setup.sh") ${*:2}"
+    ROOT=sudo
+  fi
+  packages_before=$(unpacked_packages)
+  trap 'end_stage; disable_new_services "$packages_before"; remove_policy' EXIT
+  trap 'exit 130' INT
+  trap 'exit 143' TERM
+  stage "package lists" 300 apt_update || fail "the package lists cannot be fetched (see above)"
+  packages=$(offered_for "$1" | sort -u)
+  say "Installing $(wc -w <<<"$packages") packages: $(paste -sd' ' <<<"$packages" | cut -c1-200)"
+  forbid_services
+  # shellcheck disable=SC2086
+  STAGE_TAIL=30 stage "packages" "${SETUP_TIMEOUT:-1200}" apt_install $packages || fail "the packages cannot be installed (see above)"
+}
+
 [ $# -gt 0 ] || set -- build
 wanted=$(requirements_of "$@" | sort -u)
-# shellcheck disable=SC2046
-tools/toolchains.sh $(sed -n 's/^+//p' <<<"$wanted")
+mapfile -t toolchains < <(sed -n 's/^+//p' <<<"$wanted")
+[ "${SETUP_TOOLCHAINS-}" != install ] || toolchains=(--install "${toolchains[@]}")
+tools/toolchains.sh "${toolchains[@]}"
 wanted=$(sed '/^+/d' <<<"$wanted")
 missing=$(missing_of "$wanted")
-[ -n "$missing" ] || exit 0
-
-ROOT=
-if [ "$(id -u)" = 0 ]; then
-  # Root may run this for the owner of the tree, who must still be able to write the logs there.
-  [ -O . ] || STAGE_LOGS=$(mktemp -d)
-else
-  sudo true 2>/dev/null || fail "packages are missing: $(paste -sd' ' <<<"$missing")
-Run this command as root, and then try again. Nothing else needs root.
-  $(printf %q "$PWD/tools/setup.sh") $*"
-  ROOT=sudo
+if [ -n "$missing" ]; then
+  install_missing "$missing" "$@"
+  missing=$(missing_of "$wanted")
+  [ -z "$missing" ] || fail "still missing after the installation: $(paste -sd' ' <<<"$missing")"
 fi
-trap 'end_stage; remove_policy' EXIT
-trap 'exit 130' INT
-trap 'exit 143' TERM
-limit=${SETUP_TIMEOUT:-1200}
-stage "package lists" 300 apt_update || fail "the package lists cannot be fetched (see above)"
-packages=$(offered_for "$missing" | sort -u)
-say "Installing $(wc -w <<<"$packages") packages: $(paste -sd' ' <<<"$packages" | cut -c1-200)"
-forbid_services
-# shellcheck disable=SC2086
-STAGE_TAIL=30 stage "packages" "$limit" apt_install $packages || fail "the packages cannot be installed (see above)"
-for package in mosquitto etcd-server; do
-  if grep -qx "$package" <<<"$packages" && [ -d /run/systemd/system ]; then
-    $ROOT systemctl disable "${package%-server}" >/dev/null 2>&1 || true # nor at the next start of the machine
-  fi
-done
-missing=$(missing_of "$wanted")
-[ -z "$missing" ] || fail "still missing after the installation: $(paste -sd' ' <<<"$missing")"
+[[ " $* " != *" build "* ]] || tools/probe_compiler.sh # it needs the C library's headers and the linker

@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
 # Checks the toolchains, which are newer than Debian's: tools/toolchains.sh [--install] NAME...
 #   gcc, python, java, maven, node, go, rust
-# Each must be on the PATH, in the version below or a later one. With --install, root installs the missing ones from conda-forge, which
-# needs micromamba. They go into /opt/dunlin-toolchains, and their commands into /usr/local/bin, where they precede the system's.
+# Each must be on the PATH, in the version below or a later one. As for Bazel, the compiler is $CC, or else gcc.
+# With --install, root installs the missing ones from conda-forge, which needs micromamba.
+# They go into /opt/dunlin-toolchains, and their commands into /usr/local/bin, where they precede the system's.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . tools/lib.sh
@@ -10,14 +11,14 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 python=$(<.python-version)
 declare -A OLDEST=([gcc]=16 [python]=$python [java]=25 [maven]=3.10 [node]=26 [go]=1.27 [rust]=1.100)
 declare -A COMMANDS=( # the first one is checked
-  [gcc]='g++ gcc c++ cc' [python]="python$python python3" [java]='javac java jar jcmd keytool' [maven]=mvn [node]='node npm npx'
+  [gcc]='gcc g++ c++ cc' [python]="python$python python3" [java]='javac java jar jcmd keytool' [maven]=mvn [node]='node npm npx'
   [go]='go gofmt' [rust]='rustc cargo')
 declare -A PACKAGE=([gcc]=gxx_impl_linux-64 [java]=openjdk [node]=nodejs) # where conda-forge has another name
 [ "$(uname -m)" = x86_64 ] || PACKAGE[gcc]=gxx_impl_linux-$(uname -m)
 
 version_of() { # name -> 1.27.1
   case $1 in
-    gcc) g++ -dumpfullversion ;;
+    gcc) "${CC:-gcc}" -dumpfullversion -dumpversion ;;
     go) GOTOOLCHAIN=local go version ;;
     *) "${COMMANDS[$1]%% *}" --version ;;
   esac 2>/dev/null | grep -oE '[0-9]+(\.[0-9]+)*' | sed -n 1p
@@ -63,7 +64,12 @@ for name in "$@"; do
   if ((installs)) && ! is_present "$name"; then install_toolchain "$name"; fi
   is_present "$name" && continue
   missing+=("$name")
-  lines+=$'\n'"  $name ${OLDEST[$name]}: the PATH has $(version_of "$name" || echo none)"
+  found="the PATH has $(version_of "$name" || echo none)"
+  if [ "$name" = gcc ]; then
+    [ -z "${CC-}" ] || found="CC=$CC is $(version_of gcc || echo missing)"
+    found+=" (CC selects the compiler, as in CC=gcc-${OLDEST[gcc]} ./run.sh)"
+  fi
+  lines+=$'\n'"  $name ${OLDEST[$name]}: $found"
 done
 ((${#missing[@]} == 0)) || fail "these toolchains are missing or too old:$lines
 Put them on the PATH, or install micromamba and run this command as root:

@@ -99,7 +99,7 @@ rmq_javac() {
 # A server that preloads RMQ_SHIM listens and connects only on loopback.
 rmq_compile_shim() {
   [ -e "$RMQ_SHIM" ] && return 0
-  cc -O2 -shared -fPIC -o "$RMQ_SHIM.$$" "$RMQ_HERE/loopback.c" -ldl || rmq_fail "loopback.c does not compile"
+  "${CC:-gcc}" -O2 -shared -fPIC -o "$RMQ_SHIM.$$" "$RMQ_HERE/loopback.c" -ldl || rmq_fail "loopback.c does not compile"
   mv "$RMQ_SHIM.$$" "$RMQ_SHIM"
 }
 

@@ -171,7 +171,7 @@ write_namesrv_conf
 write_broker_conf
 write_proxy_conf
 PROXY=org.apache.rocketmq.proxy.ProxyStartup
-echo "rocketmq: starting $RMQ_VERSION (MODE=$MODE AUTH=$AUTH) in $RMQ_RUN, about 15 s"
+echo "rocketmq: starting $RMQ_VERSION (MODE=$MODE AUTH=$AUTH) in $RMQ_RUN"
 if [ "$RMQ_NAMESRV" = "$RMQ_HOST:$RMQ_NAMESRV_PORT" ]; then
   launch namesrv "$RMQ_NAMESRV_PORT" "$RMQ_NAMESRV_HEAP" 64m org.apache.rocketmq.namesrv.NamesrvStartup \
     -c "$RMQ_RUN/conf/namesrv.conf"
