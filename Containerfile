@@ -1,20 +1,22 @@
 # Builds the image on any system with Docker or Podman:  docker build --file Containerfile --tag dunlin .
-# The engine needs 4 GB of memory. On Debian, tools/image.sh makes the same image without a container engine.
+# README.md says how much memory the build needs. On Debian, tools/image.sh makes the same image without a container engine.
 FROM docker.io/library/debian:12-slim AS packages
 WORKDIR /source
 # The packages have a layer of their own, which a change of the sources keeps.
 COPY --from=docker.io/mambaorg/micromamba:2 /bin/micromamba /usr/local/bin/
 COPY .python-version ./
-COPY tools/lib.sh tools/setup.sh tools/toolchains.sh tools/
-RUN apt-get update && apt-get install --yes --no-install-recommends ca-certificates && \
-    tools/toolchains.sh --install gcc && tools/setup.sh build package
+COPY tools/lib.sh tools/probe_compiler.sh tools/setup.sh tools/toolchains.sh tools/
+ENV SETUP_TOOLCHAINS=install
+RUN apt-get update && apt-get install --yes --no-install-recommends ca-certificates && tools/setup.sh build
 
-# For ./run.sh and ./test.sh in a container (tools/container.sh), which mount the checkout.
+# For ./run.sh and ./test.sh in a container, which mount the checkout. tools/container.sh names the groups that their options need.
 FROM packages AS scripts
-RUN tools/toolchains.sh --install python java maven node go rust && tools/setup.sh run e2e container && \
-    git config --system safe.directory /source
+RUN tools/setup.sh run container && git config --system safe.directory /source
+ARG SETUP_GROUPS
+RUN tools/setup.sh build $SETUP_GROUPS
 
 FROM packages AS build
+RUN tools/setup.sh package
 COPY . .
 RUN --mount=type=cache,target=/root/.cache/dunlin \
     DUNLIN_BAZEL_STARTUP=--batch tools/image.sh --root /image && mv /image/var/lib/dunlin /data

@@ -33,8 +33,19 @@ default_ports() { # arguments of run.sh...
   for ((n = 0; n < 10 * nodes; n += 10)); do echo $((1883 + n)) $((8080 + n)) $((8083 + n)); done
 }
 
+setup_groups_of_run() { # arguments of run.sh... -> the groups of tools/setup.sh that they need
+  while [ $# -gt 0 ] && [ "$1" != -- ]; do
+    case $1:${2-} in
+      --nodes:[2-9] | --postgresql:*) echo postgresql ;;
+      --rocketmq:* | --rocketmq4:* | --kafka:*) echo rocketmq ;;
+      --webhook:*) echo python ;;
+    esac
+    shift
+  done | sort -u | xargs
+}
+
 exec_in_container() { # script, its arguments...
-  local engine name options port relay=61000 relays='' image=localhost/dunlin-scripts
+  local engine name options port relay=61000 relays='' groups=e2e image
   engine=$(container_engine) || exit 1
   name=dunlin-${1%.sh}-$(pwd | cksum | cut -d' ' -f1)
   # Without label=disable, SELinux denies access to the checkout.
@@ -42,6 +53,7 @@ exec_in_container() { # script, its arguments...
     --volume "$name-home:/root" --volume dunlin-cache:/root/.cache/dunlin --env TEST_WORKERS --env DUNLIN_CACHE_GB)
   if [ -t 0 ] && [ -t 1 ]; then options+=(--interactive --tty); fi
   if [ "$1" = run.sh ]; then
+    groups=$(setup_groups_of_run "$@")
     for port in ${CONTAINER_PORTS:-$(default_ports "$@")}; do
       relay=$((relay + 1))
       relays="$relays $relay:$port"
@@ -51,10 +63,12 @@ exec_in_container() { # script, its arguments...
   elif echo "$*" | grep -Eq -e '--all|--long|--sanitize|clients|packaging|faults|backends'; then
     echo "The container is privileged, because these tests can create network namespaces and loop devices."
     options+=(--privileged)
+    groups='test package'
   fi
+  image=localhost/dunlin-scripts${groups:+:${groups// /-}}
   echo "Running ./$1 in a Debian container with $engine. The first run builds its image."
-  "$engine" build --file Containerfile --target scripts --tag $image . || exit 1
-  exec "$engine" run "${options[@]}" $image tools/container_entry.sh "$@"
+  "$engine" build --file Containerfile --target scripts --build-arg "SETUP_GROUPS=$groups" --tag "$image" . || exit 1
+  exec "$engine" run "${options[@]}" "$image" tools/container_entry.sh "$@"
 }
 
 # Returns if the script can run on this system and --container is not given. Otherwise, it exits with the container's exit code.

@@ -9,6 +9,7 @@ export PATH=$work:$PATH SETUP_OS_RELEASE=$work/os-release
 cat >"$work/podman" <<'S'
 #!/bin/sh
 case " ${FAILING-} " in *" ${0##*/}-$1 "*) exit 125 ;; esac
+[ "$1" != build ] || printf '{%s}' "$@"
 [ "$1" = run ] || exit 0
 printf '[%s]' "${0##*/}" "$@"
 exit 7
@@ -31,6 +32,10 @@ expect '\[run.sh]\[--nodes]\[2]\[--kafka]\[--]\[a b] exit 7$' run.sh --nodes 2 -
 [[ $said != *privileged* ]]
 CONTAINER_PORTS=1884 expect 'exit 7$' run.sh --container
 [ "$(published)" = 127.0.0.1:1884 ]
+expect '\{SETUP_GROUPS=}\{--tag}\{localhost/dunlin-scripts}' run.sh --container --nodes 1 -- --kafka
+expect '\{SETUP_GROUPS=postgresql rocketmq}.*\[localhost/dunlin-scripts:postgresql-rocketmq]' run.sh --container --kafka --rocketmq --nodes 3
+expect '\{SETUP_GROUPS=e2e}' test.sh --container
+expect '\{SETUP_GROUPS=test package}' test.sh --container --all
 
 echo ID=fedora >"$SETUP_OS_RELEASE"
 expect '\[podman].*\[test.sh] exit 7$' test.sh

@@ -45,7 +45,7 @@ jobs:
           - {name: new-seeds, command: ./test.sh --long seeds model node history unsettled admission contract}
           - {name: long-parts, command: ./test.sh --long no-database combinations fuzz-asan}
           - {name: latency, command: ./test.sh --long latency}
-          - {name: separate-files, command: ./test.sh --long separate && tools/lint.py --afresh}
+          - {name: separate-files, command: ./test.sh --long separate && tools/setup.sh lint && tools/lint.py --afresh}
           - {name: newest-postgresql, command: ./test.sh --long newest}
           - {name: rocketmq-5.4, command: ./test.sh --long rocketmq-5.4}
           - {name: debian-13, command: ./test.sh --all, image: "debian:13"}
@@ -86,8 +86,8 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/download-artifact@v4
+      - uses: actions/checkout@v7
+      - uses: actions/download-artifact@v8
         with: {name: packages, path: packages}
       - run: helm package k8s/chart --destination packages
       - run: gh release create "$GITHUB_REF_NAME" --draft --notes "See CHANGELOG.md." packages/*
@@ -100,7 +100,7 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with: {name: packages-arm64, path: packages}
       - run: gh release upload "$GITHUB_REF_NAME" packages/*
         env:
