@@ -1,9 +1,14 @@
 #!/usr/bin/env python3
 """Runs the linters over all files: tools/lint.py [--shrink | --afresh] [LINTER...]
 
-    ruff   Python (ruff.toml)                    shellcheck   shell (.shellcheckrc)
-    mypy   the types of Python, without tests    yamllint     YAML (.yamllint)
-    clang-tidy   the lines of C++ that are newer than the last release (.clang-tidy)
+    ruff     Python (ruff.toml)                    shellcheck   shell (.shellcheckrc)
+    mypy     the types of Python, without tests    yamllint     YAML (.yamllint)
+    eslint   JavaScript (tools/linters)            squawk       SQL (tools/linters)
+
+These check only the lines that are newer than the last release:
+
+    clang-tidy     C++ (.clang-tidy)
+    clang-format   C++ and Protobuf; tools/format.py corrects them
 
 New code has no findings. Older files may keep those that they had when the linters came: a line
 `FILE CHECK COUNT` of tools/lint_baseline.txt allows so many. That list only shrinks. A line that
@@ -25,22 +30,25 @@ import re
 import subprocess
 import sys
 import tempfile
+from collections.abc import Callable
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parent.parent
+from changed_lines import ROOT, Changes, changed_lines, git
+from format import corrections
+
 BASELINE = ROOT / "tools/lint_baseline.txt"
 
 TIDY = "clang-tidy-22"  # earlier versions also analyze the system headers, which is slow
-TIDY_SINCE = (ROOT / "tests/released/last_release.txt").read_text().split()[1]
 TIDY_CLEAN = Path(os.environ.get("DUNLIN_CACHE", Path.home() / ".cache/dunlin")) / "clang-tidy"
 
-Changes = dict[str, list[list[int]]]  # the first and last lines of each change, by file
+SHELLCHECK = "0.9."  # that of Debian 12: it is not pinned, and other versions have other findings
+
 Key = tuple[str, str]  # file and check
 Findings = dict[Key, list[str]]  # with the lines for people
 
 
-def git(*arguments: str) -> list[str]:
-    return subprocess.check_output(["git", *arguments], cwd=ROOT, text=True).splitlines()
+class Skipped(Exception):
+    """This system lacks the right version of a linter."""
 
 
 def files(*patterns: str) -> list[str]:
@@ -48,27 +56,66 @@ def files(*patterns: str) -> list[str]:
     return [name for name in listed if (ROOT / name).exists()]
 
 
-def run(command: list[str], names: list[str], form: str) -> Findings:
-    """The findings of one linter. `form` finds the file and the check in a line of its output."""
-    done = subprocess.run([*command, *names], cwd=ROOT, capture_output=True, text=True)
+def output_of(command: list[str]) -> str:
+    """Each of these linters exits with 1 if it has findings."""
+    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True)
+    if done.returncode not in (0, 1) or done.returncode and not done.stdout.strip():
+        raise RuntimeError(f"exit {done.returncode}\n{done.stdout[-2000:]}{done.stderr[-2000:]}")
+    return done.stdout
+
+
+def parse(lines: list[str], form: str) -> Findings:
+    """`form` finds the file and the check in a line. A line of another form is a finding too."""
     found: Findings = collections.defaultdict(list)
-    for line in done.stdout.splitlines():
+    for line in lines:
         if match := re.match(form, line):
-            name = os.path.relpath(ROOT / match["file"], ROOT)
-            found[name, match["check"]].append(line)
-    if done.returncode and not found:
-        raise RuntimeError(f"{command[0]} failed:\n{done.stdout[-2000:]}{done.stderr[-2000:]}")
+            found[os.path.relpath(ROOT / match["file"], ROOT), match["check"]].append(line)
+        else:
+            found["", "unknown"].append(line)
     return found
 
 
+def run(command: list[str], names: list[str], form: str) -> Findings:
+    return parse(output_of([*command, *names]).splitlines(), form)
+
+
+def pinned(program: str) -> str:
+    folder = subprocess.check_output([ROOT / "tools/linters/install.sh"], text=True).strip()
+    return f"{folder}/{program}"
+
+
 def shellcheck() -> Findings:
+    if f"version: {SHELLCHECK}" not in output_of(["shellcheck", "--version"]):
+        raise Skipped(f"its findings are those of version {SHELLCHECK}x")
     scripts = files("*.sh", ".ci/run", "tests/k8s/local/k", "tools/package/[lp]*")
     return run(["shellcheck", "-f", "gcc"], scripts, r"(?P<file>[^:]+):.*\[(?P<check>SC\d+)\]$")
 
 
 def yamllint() -> Findings:
     form = r"(?P<file>[^:]+):.*\((?P<check>[a-z-]+)\)$"
-    return run(["yamllint", "-f", "parsable"], files("*.yaml", "*.yml"), form)
+    return run([pinned("bin/yamllint"), "-f", "parsable"], files("*.yaml", "*.yml"), form)
+
+
+def eslint() -> Findings:
+    modules = pinned("node_modules")
+    command = ["env", f"NODE_PATH={modules}", f"{modules}/.bin/eslint", "--format=json"]
+    command += ["--config=tools/linters/eslint.config.cjs", *files("*.js", "*.[cm]js")]
+    found: Findings = collections.defaultdict(list)
+    for result in json.loads(output_of(command)):
+        name = os.path.relpath(result["filePath"], ROOT)
+        for each in result["messages"]:
+            check = each["ruleId"] or "syntax"
+            found[name, check].append(f"{name}:{each.get('line')}: {each['message']} [{check}]")
+    return found
+
+
+def squawk() -> Findings:
+    command = [pinned("bin/squawk"), "--config=tools/linters/squawk.toml", "--reporter=gcc"]
+    return run(command, files("*.sql"), r"(?P<file>[^:]+):\d+:\d+: \w+: (?P<check>[\w-]+)")
+
+
+def clang_format() -> Findings:
+    return {(name, "format"): [f"{name}: run tools/format.py"] for name in corrections()}
 
 
 def python_module(name: str, *options: str) -> list[str]:
@@ -77,8 +124,9 @@ def python_module(name: str, *options: str) -> list[str]:
 
 
 def ruff() -> Findings:
-    form = r"(?P<file>[^:]+):\d+: \[(?P<check>[A-Z]+\d+)\]"
-    return run(python_module("ruff", "check", "--output-format=pylint"), files("*.py"), form)
+    form = r"(?P<file>[^:]+):\d+: \[(?P<check>[\w-]+)\]"
+    command = python_module("ruff", "check", "--quiet", "--output-format=pylint")
+    return run(command, files("*.py"), form)
 
 
 def mypy() -> Findings:
@@ -86,27 +134,8 @@ def mypy() -> Findings:
     form = r"(?P<file>[^:]+):.* error: .*\[(?P<check>[a-z-]+)\]$"
     version = (ROOT / ".python-version").read_text().strip()
     options = "--strict", "--allow-untyped-calls", "--no-error-summary"
-    return run(python_module("mypy", f"--python-version={version}", *options), sources, form)
-
-
-def new_lines() -> Changes:
-    """The changes to C++ that have code."""
-    known = subprocess.run(["git", "cat-file", "-e", TIDY_SINCE], cwd=ROOT, capture_output=True)
-    if known.returncode:
-        sys.exit(f"clang-tidy needs the commit {TIDY_SINCE}: run git fetch --unshallow")
-    sources = "--", "*.cpp", "*.hpp"
-    untracked = git("ls-files", "-o", "--exclude-standard", *sources)
-    found = {name: [[1, len((ROOT / name).read_bytes().splitlines())]] for name in untracked}
-    name, span = "", None
-    for line in git("diff", "-M", "-l0", "-U0", TIDY_SINCE, *sources):
-        if file := re.match(r"\+\+\+ b/(.*)", line):
-            name = file[1]
-        elif hunk := re.match(r"@@ -\S+ \+(\d+)(?:,(\d+))? @@", line):
-            span = [int(hunk[1]), int(hunk[1]) + int(hunk[2] or 1) - 1]
-        elif span and re.match(r"\+(?!\+\+ |#include|\s*//|\s*$)", line):
-            found.setdefault(name, []).append(span)
-            span = None
-    return found
+    output = output_of(python_module("mypy", f"--python-version={version}", *options, *sources))
+    return parse([line for line in output.splitlines() if ": note: " not in line], form)
 
 
 def write_unit(folder: Path, names: list[str]) -> str:
@@ -178,7 +207,7 @@ def tidy_unit(changed: Changes) -> list[str]:
 
 
 def clang_tidy() -> Findings:
-    changes = new_lines()
+    changes = changed_lines(["*.cpp", "*.hpp"], r"#include|\s*//|\s*$")
     digests = {name: digest(name, lines) for name, lines in changes.items()}
     passed = {path.name for path in TIDY_CLEAN.glob("*")}
     units: dict[str, Changes] = collections.defaultdict(dict)
@@ -195,12 +224,15 @@ def clang_tidy() -> Findings:
 
 
 # The slow ones first: as many run at the same time as there are cores.
-LINTERS = {
+LINTERS: dict[str, Callable[[], Findings]] = {
     "clang-tidy": clang_tidy,
     "mypy": mypy,
     "shellcheck": shellcheck,
-    "ruff": ruff,
+    "clang-format": clang_format,
+    "eslint": eslint,
     "yamllint": yamllint,
+    "ruff": ruff,
+    "squawk": squawk,
 }
 
 
@@ -214,14 +246,24 @@ def write_baseline(allowed: dict[Key, int]) -> None:
     BASELINE.write_text("# What older files may keep: see tools/lint.py\n" + "".join(rows))
 
 
-def find(names: list[str]) -> Findings:
+def find(names: list[str]) -> tuple[Findings, list[str], list[str]]:
+    """The findings, the linters that have run, and the errors of those that have failed."""
     with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
-        results = pool.map(lambda name: (name, LINTERS[name]()), names)
-        return {
-            (file, f"{name}:{check}"): lines
-            for name, found in results
-            for (file, check), lines in found.items()
-        }
+        results = {name: pool.submit(LINTERS[name]) for name in names}
+    found: Findings = {}
+    ran, errors = [], []
+    for name, result in results.items():
+        try:
+            for (file, check), lines in result.result().items():
+                found[file, f"{name}:{check}"] = lines
+            ran.append(name)
+        except Skipped as reason:
+            print(f"Skipped: {name}, because {reason}.")
+        except FileNotFoundError as error:
+            errors.append(f"{name} failed: {error}; run tools/setup.sh lint")
+        except (RuntimeError, subprocess.CalledProcessError) as error:
+            errors.append(f"{name} failed: {error}")
+    return found, ran, errors
 
 
 def main() -> int:
@@ -230,16 +272,17 @@ def main() -> int:
     if not set(names) <= LINTERS.keys():
         print(__doc__)
         return 2
-    found, allowed = find(names), read_baseline()
-    ours = {key: n for key, n in allowed.items() if key[1].split(":")[0] in names}
-    if "--shrink" in sys.argv:
+    (found, ran, errors), allowed = find(names), read_baseline()
+    ours = {key: n for key, n in allowed.items() if key[1].split(":")[0] in ran}
+    if "--shrink" in sys.argv and not errors:
         left = {key: min(n, len(found.get(key, []))) for key, n in ours.items()}
         write_baseline({key: n for key, n in (allowed | left).items() if n})
         return 0
     new = [line for key, lines in found.items() if len(lines) > ours.get(key, 0) for line in lines]
     gone = [f"{file}: {check}: gone, so run --shrink" for file, check in ours.keys() - found.keys()]
-    print("\n".join([*sorted(new), *sorted(gone), f"{len(new) + len(gone)} faults"]))
-    return 1 if new or gone else 0
+    faults = [*sorted(new), *sorted(gone), *errors]
+    print(*faults, f"{len(faults)} faults", sep="\n")
+    return 1 if faults else 0
 
 
 if __name__ == "__main__":

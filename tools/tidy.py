@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks the style that no compiler checks: sizes, formatting, and which folder may include which.
+"""Checks the style that no compiler checks: sizes, links, and which folder may include which.
 
 tools/tidy.py prints one line for each fault and a count; the exit code is 1 when there is a fault. `bazel test //...` runs it."""
 import collections
@@ -152,18 +152,6 @@ def check_test_imports():
             faults.append(f"{name}: imports {module}: move the shared code to tests/e2e/kit")
 
 
-def check_format():
-    if "version 14." not in subprocess.check_output(["clang-format", "--version"], text=True):
-        print("format not checked: other versions than clang-format 14 format differently")
-        return
-    names = [name for name in files if name.endswith(CODE + (".proto",))]
-    result = subprocess.run(["clang-format", "--dry-run", "-Werror"] + names, cwd=root, capture_output=True, text=True)
-    wrong = sorted(set(re.findall(r"^(\S+?):\d+:\d+: error", result.stderr, re.M)))
-    faults.extend(f"{name}: not formatted: clang-format -i {name}" for name in wrong)
-    if result.returncode and not wrong:
-        faults.append(f"clang-format failed: {result.stderr.strip()}")
-
-
 def check_folders():
     table = (root / "ARCHITECTURE.md").read_text()
     for folder in sorted({name.split("/")[0] for name in files if "/" in name}):
@@ -202,7 +190,6 @@ for schema in (name for name in files if name.endswith(".proto")):
     check_columns(schema, (root / schema).read_text().splitlines())
 check_classes([s for s in sources if s.endswith(".cpp") and not s.startswith("tests/")])
 check_test_imports()
-check_format()
 check_folders()
 check_pages()
 for fault in faults:
