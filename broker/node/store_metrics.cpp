@@ -21,8 +21,7 @@ std::string render_store(const store::session_store& s) {
          n.written);
   number("dunlin_store_waiting_messages", metric_type::gauge,
          "QoS 1 and 2 messages for stored sessions that are not acknowledged yet.", n.waiting);
-  number("dunlin_store_paged_messages", metric_type::gauge,
-         "Waiting messages in pages.", n.paged);
+  number("dunlin_store_paged_messages", metric_type::gauge, "Waiting messages in pages.", n.paged);
   number("dunlin_store_bytes", metric_type::gauge,
          "Messages on disk before compression, including those that are no longer needed.",
          n.disk_bytes);

@@ -26,8 +26,7 @@ receiver_backlog to_backlog(const postgresql::row& r, const topic_settings& topi
   if (!r[7].is_null()) b.oldest_age_s = count(7);
   if (!r[8].is_null()) b.expires_in_s = count(8);
   core::amount capacity{l.messages_max, l.bytes_max};
-  core::store_space space{.used = {0, count(11)},
-                          .limit = {core::unlimited.messages, l.space_max}};
+  core::store_space space{.used = {0, count(11)}, .limit = {core::unlimited.messages, l.space_max}};
   if (const auto shared = r[1].boolean() ? mqtt::parse_shared(b.name) : std::nullopt) {
     b.of = receiver_backlog::kind::group;
     capacity = l.of_group(b.name);
