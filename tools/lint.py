@@ -39,6 +39,16 @@ from format import corrections
 BASELINE = ROOT / "tools/lint_baseline.txt"
 
 TIDY = "clang-tidy-22"  # earlier versions also analyze the system headers, which is slow
+TIDY_FLAGS = [
+    *("-std=c++23", "-w", "-ferror-limit=0", "-iquote", ".", "-isystem", "bazel-bin"),
+    *("-include", "cstdint"),  # which Debian's Abseil lacks
+    *("-DBOOST_ASIO_NO_DEPRECATED", "-DBOOST_ASIO_DISABLE_CONCEPTS"),
+]
+TIDY_PRECOMPILED = [
+    *("chrono", "filesystem", "future", "random", "caf/all.hpp", "absl/status/statusor.h"),
+    *("absl/container/btree_map.h", "absl/container/flat_hash_map.h", "absl/strings/str_split.h"),
+    *("google/protobuf/descriptor.pb.h", "google/protobuf/map_field_inl.h"),
+]
 TIDY_CLEAN = Path(os.environ.get("DUNLIN_CACHE", Path.home() / ".cache/dunlin")) / "clang-tidy"
 
 SHELLCHECK = "0.9."  # that of Debian 12: it is not pinned, and other versions have other findings
@@ -178,12 +188,18 @@ def digest(name: str, lines: list[list[int]]) -> str:
     return hashlib.sha256(repr(given).encode()).hexdigest()[:16]
 
 
-def tidy_unit(changed: Changes) -> list[str]:
+def precompile(folder: Path) -> list[str]:
+    """The options that make clang-tidy use the precompiled headers."""
+    header, compiled = folder / "common.hpp", str(folder / "common.pch")
+    header.write_text("".join(f"#include <{name}>\n" for name in TIDY_PRECOMPILED))
+    command = ["clang-22", *TIDY_FLAGS, "-fpch-instantiate-templates", str(header), "-o", compiled]
+    subprocess.run(command, cwd=ROOT, check=True)
+    return ["-include-pch", compiled]
+
+
+def tidy_unit(changed: Changes, flags: list[str]) -> list[str]:
     """What clang-tidy finds in these lines of files that can be compiled as one."""
     digests = {name: digest(name, lines) for name, lines in changed.items()}  # before any edit
-    flags = ["-std=c++23", "-w", "-ferror-limit=0", "-iquote", ".", "-iquote", "bazel-bin"]
-    flags += ["-include", "cstdint"]  # which Debian's Abseil lacks
-    flags += ["-DBOOST_ASIO_NO_DEPRECATED", "-DBOOST_ASIO_DISABLE_CONCEPTS"]
     only = json.dumps([{"name": name, "lines": lines} for name, lines in changed.items()])
     command = [TIDY, "--quiet", "--config-file=.clang-tidy", "--header-filter=.*"]
     command += [f"--line-filter={only}"]
@@ -192,7 +208,7 @@ def tidy_unit(changed: Changes) -> list[str]:
         done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True)
         output = done.stdout.replace(f"{folder}/", "")
     if len(changed) > 1 and "error: redefinition of" in output:
-        return [line for name, lines in changed.items() for line in tidy_unit({name: lines})]
+        return [line for name in changed for line in tidy_unit({name: changed[name]}, flags)]
     # Code that does not parse was not checked, so an error is a finding too.
     found = re.findall(r"^.*: (?:warning|error): .*\[[\w.,-]+\]$", output, re.M)
     if done.returncode and not found:
@@ -214,8 +230,15 @@ def clang_tidy() -> Findings:
     for name, lines in sorted(changes.items()):
         if "--afresh" in sys.argv or digests[name] not in passed:
             units[unit_of(name)][name] = lines
-    with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
-        lines_found = [line for result in pool.map(tidy_unit, units.values()) for line in result]
+    with (
+        tempfile.TemporaryDirectory() as folder,
+        concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool,
+    ):
+        # Precompiling costs as much as it saves in two units.
+        flags = TIDY_FLAGS + (precompile(Path(folder)) if len(units) > 2 else [])
+        largest_first = sorted(units.values(), key=len, reverse=True)
+        results = pool.map(lambda unit: tidy_unit(unit, flags), largest_first)
+        lines_found = [line for result in results for line in result]
     found: Findings = collections.defaultdict(list)
     for line in lines_found:
         file = os.path.relpath(ROOT / line.split(":")[0], ROOT)
