@@ -334,8 +334,8 @@ def test_a_withheld_member_rejoins_after_a_downgrade(deploy: Deployment) -> None
     node.binary = RELEASED
     rewrite(node, access=permissions())
     p = Wire.open(node.start().port, "p", 5)
-    c = connect(node, "a")
-    assert c.connack.session_present
+    c = join(node, "a")
+    assert not c.connack.session_present
     c.go_offline()
     burst(p, jobs(range(100)))
     c = connect(node, "a")

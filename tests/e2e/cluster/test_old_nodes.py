@@ -52,10 +52,10 @@ def make_pair(deploy):
 
         def make(version):
             new, old = deploy(start=False)
-            for node, other in (new, old), (old, new):
-                port = Disguise(other, version, disguises_listener=other is old)
-                stack.callback(port.cut)
-                node.config["cluster"]["seeds"] = [port.address]
+            for node in new, old:
+                node.relay = Disguise(node, version, disguises_listener=node is old)
+                stack.callback(node.relay.cut)
+                node.config["cluster"]["seeds"] = [node.config["cluster"]["listen"]]
             return new, old
 
         yield make
@@ -74,19 +74,21 @@ def readiness(node):
 def test_a_starting_node_stays_unready_until_the_old_one_has_gone(make_pair):
     new, old = make_pair("0.8.0")
     start(old)
+    new.config["cluster"]["seeds"] = [old.relay.address]
     new.launch_only()
     new.await_log("node_too_old")
     wait_until(lambda: TOO_OLD in readiness(new))
     assert not new.api.ready() and "store.postgresql.url" not in readiness(new)
     old.stop()
+    old.relay.cut()
     new.await_ready()
 
 
 @both_clusters
 def test_a_node_that_serves_names_the_old_one_and_goes_on(deploy, make_pair):
     new, old = make_pair("0.8.0")
-    new.config["cluster"]["seeds"] = [new.config["cluster"]["listen"]]
     start(new)
+    old.config["cluster"]["seeds"] = [new.relay.address]
     old.launch_only()
     new.await_log("node_too_old")
     if deploy.database:
@@ -105,6 +107,7 @@ def test_a_node_that_serves_names_the_old_one_and_goes_on(deploy, make_pair):
 def test_a_node_of_0_9_is_accepted_although_its_hello_has_no_version(make_pair):
     new, old = make_pair("0.9.0")
     start(old)
+    new.config["cluster"]["seeds"] = [old.relay.address]
     start(new)
     new.cluster.await_forwarding()
     assert "node_too_old" not in new.log()
