@@ -9,6 +9,7 @@ import itertools
 import os
 import shutil
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -23,11 +24,12 @@ from kit.missing import missing
 from kit.node import Dunlin, Mosquitto
 from kit.parts import assign_parts
 from kit.pool import assign_groups, stop_unused_servers
-from kit.postgresql import PostgreSQL, drop_databases_below, shared_server
+from kit.postgresql import PostgreSQL
 from kit.remote_broker import RemoteBroker
 from kit.rocketmq import OFFSET, RocketMQ
 from kit.rocketmq4 import rocketmq4  # noqa: F401
 from kit.slow import SLOW
+from kit.template import drop_databases_below, fresh_database
 
 ROOT = Path(__file__).resolve().parents[2]
 STAND_IN = os.environ.get("E2E_BROKER", "dunlin") == "mosquitto"
@@ -38,6 +40,9 @@ os.environ["PATH"] += ":/usr/sbin"  # Mosquitto is there, and only root has it i
 numbers = itertools.count(1)
 for _name in [n for n in os.environ if n.startswith("DUNLIN_")]:
     del os.environ[_name]  # Dunlin takes DUNLIN_... for its configuration
+# Container images often set PYTHONDONTWRITEBYTECODE. Each worker of each stage would then rewrite
+# all assertions again, which takes most of the time of its collection.
+sys.dont_write_bytecode = False
 # A failed assert in these modules of the kit shows its values, as in a test.
 EXPLAINED = """accounting bursts client_certificates client_history console grants guides identities
     listeners permissions postgresql_nodes postgresql_tables receipts roamer sessions uploads
@@ -118,10 +123,14 @@ def make_node(dunlin_bin, tmp_path, postgresql_cleanup):
     assert not faults, "\n".join(faults)
 
 
+def wants_schema(request: pytest.FixtureRequest) -> bool:
+    return not request.node.get_closest_marker("no_schema")
+
+
 @pytest.fixture(params=DEPLOYMENTS)
 def deploy(request, dunlin_bin, tmp_path, postgresql_cleanup):
     """deploy(config) -> the ready nodes of each deployment in turn (kit/deployment.py)."""
-    with Deployment(request.param, dunlin_bin, tmp_path) as deployment:
+    with Deployment(request.param, dunlin_bin, tmp_path, wants_schema(request)) as deployment:
         yield deployment
 
 
@@ -190,9 +199,9 @@ def postgresql_cleanup(tmp_path):
 
 
 @pytest.fixture
-def database(postgresql_cleanup):
+def database(request, dunlin_bin, postgresql_cleanup):
     """A fresh database on the PostgreSQL server that tests share."""
-    fresh = shared_server().database()
+    fresh = fresh_database(dunlin_bin, wants_schema(request))
     postgresql_cleanup.callback(fresh.drop)
     return fresh
 

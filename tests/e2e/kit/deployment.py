@@ -15,7 +15,8 @@ import pytest
 
 from kit.cluster import Cluster, Node, end_nodes
 from kit.node import merge
-from kit.postgresql import Database, shared_server
+from kit.postgresql import Database
+from kit.template import fresh_database
 
 DISK, POSTGRESQL, NO_DATABASE = "disk", "postgresql", "cluster-without-database"
 DEPLOYMENTS = (DISK, POSTGRESQL)
@@ -32,9 +33,10 @@ both_clusters = deployments(POSTGRESQL, NO_DATABASE)
 class Deployment:
     """Starts nodes, and ends them and removes their database when the `with` block ends."""
 
-    def __init__(self, kind: str, binary: str, folder: Path):
+    def __init__(self, kind: str, binary: str, folder: Path, with_schema: bool = True):
         assert kind in (*DEPLOYMENTS, NO_DATABASE), f"unknown deployment {kind!r}"
         self.kind, self.binary, self.folder = kind, binary, folder
+        self.with_schema = with_schema
         self.nodes: list[Node] = []
         self._database: Database | None = None
 
@@ -42,7 +44,7 @@ class Deployment:
     def database(self) -> Database | None:
         """The database of all nodes, on the server that tests share."""
         if self.kind == POSTGRESQL and not self._database:
-            self._database = shared_server().database()
+            self._database = fresh_database(self.binary, self.with_schema)
         return self._database
 
     def __call__(self, config: dict | None = None, count: int = 2, start=True) -> list[Node]:

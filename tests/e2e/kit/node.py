@@ -158,10 +158,10 @@ class Dunlin(Process):
             self.config["cluster"] = {"secret": ""} | self.config["cluster"]
         self.api = Api(self.http_port)
         if SESSIONS == "postgresql" and "sessions" not in self.config.get("store", {}):
-            from kit.postgresql import database_of  # which imports this module
+            from kit.template import database_of  # which imports this module
 
             owner = self.folder.parent if "cluster" in self.config else self.folder
-            self.database = database_of(owner)
+            self.database = database_of(owner, self.binary)
             self.config = merge(self.database.config(), self.config)
         if "cluster" in self.config:
             self.config = merge({"store": {"sessions": "disk"}}, self.config)

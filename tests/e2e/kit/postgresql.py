@@ -12,8 +12,11 @@ database on the shared server; the nodes of a cluster get the same one.
 """
 
 import atexit
+import base64
 import contextlib
 import functools
+import hashlib
+import hmac
 import itertools
 import os
 import shutil
@@ -50,6 +53,15 @@ def as_server_user(*command):
     """Servers refuse to run as root."""
     switch = ["setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups"]
     return [*(switch if os.getuid() == 0 else []), *map(str, command)]
+
+
+def quick_verifier(password: str) -> str:
+    """A password as PostgreSQL stores it, but with one iteration of SCRAM instead of 4,096."""
+    salt = os.urandom(16)
+    salted = hashlib.pbkdf2_hmac("sha256", password.encode(), salt, 1)
+    client, server = (hmac.digest(salted, key, "sha256") for key in (b"Client Key", b"Server Key"))
+    parts = salt, hashlib.sha256(client).digest(), server
+    return "SCRAM-SHA-256$1:{}${}:{}".format(*(base64.b64encode(part).decode() for part in parts))
 
 
 class PostgreSQL:
@@ -106,7 +118,20 @@ class PostgreSQL:
 
     def sql(self, statement, database="postgres"):
         """As superuser on the primary. Returns rows as lines, with | between columns."""
-        return self.script("sql", "-d", database, "-c", statement)
+        return self.run_sql("", "-d", database, "-c", statement)
+
+    def run_sql(self, script: str, *options: str) -> str:
+        """Like `cluster.sh sql`, without the cost of a shell. Each statement commits by itself."""
+        login = ["-h", "127.0.0.1", "-p", str(self.primary), "-U", "postgres"]
+        done = subprocess.run(
+            [programs() / "psql", "-qAtX", "-v", "ON_ERROR_STOP=1", *login, *options],
+            env=os.environ | {"PGPASSWORD": self.password},
+            input=script,
+            capture_output=True,
+            text=True,
+        )
+        assert done.returncode == 0, f"psql: {done.stderr}"
+        return done.stdout.strip()
 
     @property
     def password(self):
@@ -130,6 +155,7 @@ class PostgreSQL:
         return subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
 
     def database(self):
+        """An empty one. kit/template.py makes those of the fixtures."""
         return Database(self, self.script("database", f"dunlin{next(self.numbers)}"))
 
     def pids(self, port=None):
@@ -292,19 +318,5 @@ def shared_server():
     """One server for all tests of this process that inject no faults into it."""
     server = PostgreSQL()
     atexit.register(server.remove)
-    return server.start()
-
-
-_by_folder = {}
-
-
-def database_of(folder):
-    """The database of the node or cluster in this folder, under E2E_SESSIONS=postgresql."""
-    if folder not in _by_folder:
-        _by_folder[folder] = shared_server().database()
-    return _by_folder[folder]
-
-
-def drop_databases_below(folder):
-    for known in [f for f in _by_folder if f.is_relative_to(folder)]:
-        _by_folder.pop(known).drop()
+    server.start().sql(f"ALTER ROLE postgres PASSWORD '{quick_verifier(server.password)}'")
+    return server

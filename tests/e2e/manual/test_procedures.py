@@ -190,6 +190,7 @@ def test_reload_and_drain(deploy, app):
 
 
 @deployments(DISK)
+@pytest.mark.no_schema
 def test_migrate_to_postgresql(database, deploy, app, make_node, tmp_path):
     make_node(database.config()).stop()  # the interruption needs a table to lock
     (node,) = app.start(deploy)

@@ -204,6 +204,7 @@ def test_the_damaged_row_of_a_member_does_not_keep_messages_from_other_groups(da
     repair(database)
 
 
+@pytest.mark.no_schema
 def test_the_schema_installs_without_standard_conforming_strings(database, make_node):
     database.sql(f"ALTER ROLE {database.name} SET standard_conforming_strings = off")
     offline(make_node(database.config()), "s", "t")

@@ -10,7 +10,7 @@ from kit.operator import dunlin
 from kit.pods import Pods, await_unready, resumes_session
 from kit.slow import SLOW
 
-pytestmark = pytest.mark.dunlin
+pytestmark = [pytest.mark.dunlin, pytest.mark.no_schema]
 
 WAITS = "the database is empty, but this node has used another one"
 START_OVER = "scale to 0, then up"

@@ -33,6 +33,7 @@ def address(node):
     return node.config["cluster"]["listen"]
 
 
+@pytest.mark.no_schema
 def test_a_node_says_what_to_correct_and_starts_when_it_is_corrected(database, make_node, tmp_path):
     password, sql, name = tmp_path / "password", database.server.sql, database.name
     config = database.config(password_file=str(password))
@@ -197,6 +198,7 @@ def heartbeat_ages(nodes):
     return [get(node, "node")["database"]["heartbeatAgeMs"] for node in nodes]
 
 
+@pytest.mark.no_schema
 def test_nodes_create_the_schema_at_once_and_find_each_other_without_seeds(database, make_node):
     nodes = [member(make_node, f"n{n}", database.config()) for n in range(4)]
     for node in nodes:

@@ -13,7 +13,7 @@ from kit.operator import dunlin
 from kit.postgresql_nodes import DISK, fill_catalog, run_import
 from kit.sessions import clean, offline, stored
 
-pytestmark = pytest.mark.dunlin
+pytestmark = [pytest.mark.dunlin, pytest.mark.no_schema]
 
 
 def imported(target, *sources):

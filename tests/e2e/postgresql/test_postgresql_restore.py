@@ -124,6 +124,7 @@ def test_a_restore_under_a_running_node_needs_no_command(make_postgresql, make_n
     check(node.start(), 5, session_present=False)
 
 
+@pytest.mark.no_schema
 def test_an_empty_database_is_accepted_when_the_node_is_told(database, make_node):
     node = make_node(database.config())
     node.stop()
@@ -182,6 +183,7 @@ def test_a_second_cluster_is_refused_and_a_rotated_secret_is_not(database, make_
     assert stored(newest, "s").connack.session_present
 
 
+@pytest.mark.no_schema
 def test_a_dba_installs_the_schema_for_a_role_without_create(database, make_node, tmp_path):
     database.sql(f"ALTER DATABASE {database.name} OWNER TO postgres")
     node = make_node(database.config(), start=False)

@@ -46,6 +46,7 @@ def next_release(dunlin_bin, tmp_path):
     path.unlink()
 
 
+@pytest.mark.no_schema
 def test_a_rolling_upgrade_and_its_rollback_lose_nothing(next_release, database, make_cluster):
     old, new = nodes = make_cluster(2, database.config()).nodes
     fleet = Fleet(lambda: [node.port for node in nodes], pairs=4, wills=True).start()
@@ -71,6 +72,7 @@ def test_a_rolling_upgrade_and_its_rollback_lose_nothing(next_release, database,
     assert not any("database_call_failed" in node.log() for node in nodes)
 
 
+@pytest.mark.no_schema
 def test_a_session_moves_between_releases(next_release, database, make_node):
     old = member(make_node, "old", database.config()).await_ready()
     offline(old, "s", "t")
@@ -88,6 +90,7 @@ def test_a_session_moves_between_releases(next_release, database, make_node):
     assert second.take().payload == b"after the upgrade"
 
 
+@pytest.mark.no_schema
 def test_the_migration_that_waits_for_a_vacuum_holds_up_no_node(database, make_node):
     running = member(make_node, "running", database.config()).await_ready()
     options = """SELECT t.reloptions FROM pg_class t JOIN pg_class c ON t.oid = c.reltoastrelid
@@ -130,6 +133,7 @@ def test_the_migration_that_waits_for_a_vacuum_holds_up_no_node(database, make_n
     ],
     ids=["digest", "oldest-reader"],
 )
+@pytest.mark.no_schema
 def test_an_incompatible_schema_is_refused(database, make_node, change, repair, message):
     make_node(database.config()).stop()
     members = database.sql(MEMBERS)

@@ -15,7 +15,7 @@ from kit.postgresql import TEST_SETTINGS
 from kit.postgresql_moves import finish_move, start_move, upgrade_server
 from kit.postgresql_nodes import await_live_peers, get
 
-pytestmark = pytest.mark.dunlin
+pytestmark = [pytest.mark.dunlin, pytest.mark.no_schema]
 
 RELEASED = os.environ.get("RELEASED_PROGRAM")
 released = pytest.param(
