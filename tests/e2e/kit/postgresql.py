@@ -32,6 +32,7 @@ from kit.proxy import Proxy
 SCRIPT = Path(__file__).resolve().parents[3] / "tools/postgresql/cluster.sh"
 # Tests kill processes, not the machine, so what a server wrote survives without fsync.
 TEST_SETTINGS = "fsync = off\nshared_buffers = 32MB\njit = off"
+MEMORY = "/dev/shm"
 
 
 def process_state(pid):
@@ -67,9 +68,9 @@ def quick_verifier(password: str) -> str:
 class PostgreSQL:
     """A primary and its synchronous standbys. A server is known by its port."""
 
-    def __init__(self, standbys=0, settings=TEST_SETTINGS):
+    def __init__(self, standbys=0, settings=TEST_SETTINGS, below=None):
         # Not below pytest's folder, which the user postgres cannot enter.
-        self.folder = Path(tempfile.mkdtemp(prefix="dunlin-postgresql-"))
+        self.folder = Path(tempfile.mkdtemp(prefix="dunlin-postgresql-", dir=below))
         self.ports = free_ports(1 + standbys)
         self.settings = settings
         self.frozen, self.links = [], []
@@ -316,7 +317,10 @@ class Link(Database):
 @functools.cache
 def shared_server():
     """One server for all tests of this process that inject no faults into it."""
-    server = PostgreSQL()
+    # A database has hundreds of files, which are cheaper to create and remove in memory.
+    has_room = os.path.isdir(MEMORY) and shutil.disk_usage(MEMORY).free > 8 << 30
+    settings = TEST_SETTINGS + "\nwal_keep_size = 0"
+    server = PostgreSQL(settings=settings, below=MEMORY if has_room else None)
     atexit.register(server.remove)
     server.start().sql(f"ALTER ROLE postgres PASSWORD '{quick_verifier(server.password)}'")
     return server
