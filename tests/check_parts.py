@@ -2,6 +2,7 @@
 """Fails if a test belongs to no part of ./test.sh: tests/check_parts.py [REPORT...]
 
 Every test file must be in a Bazel test, in a folder of the end-to-end tests, or in a long test.
+Every pattern of tests/e2e/kit/samples.py must match a test.
 With the reports of a whole run, every test that Bazel or pytest knows must also be in one of them,
 unless a part of ./test.sh --long has it.
 """
@@ -18,7 +19,7 @@ ROOT = Path(__file__).resolve().parent.parent
 TEST_FILE = re.compile(r"(^|/)test_\w+\.py$|_(self)?test\.(cpp|py|sh)$|_fuzz\.cpp$")
 END_TO_END = ("tests/crash/", "tests/e2e/")
 LONG = ("tests/k8s/", "tests/keycloak/")  # each has a script that runs its tests
-NOT_IN_LONG_PARTS = "not part(name='no-database') and not part(name='combinations')"
+LONG_PARTS = ("no-database", "combinations", "more-backends")
 
 
 def lines_of(*command: str) -> list[str]:
@@ -40,16 +41,19 @@ def unassigned_files() -> set[str]:
     return set(filter(TEST_FILE.search, files)) - assigned
 
 
-def known_tests() -> set[str]:
-    """Bazel's labels, and pytest's tests as in its reports: e2e.mqtt.test_basic.test_ping[4]"""
+def end_to_end_tests() -> set[str]:
+    """As in pytest's reports: e2e.mqtt.test_basic.test_ping[4]. Exits on an unused pattern."""
     (python,) = lines_of("tests/e2e/venv.sh")
     options = "-c tests/e2e/pytest.ini --rootdir=tests -p no:cacheprovider --collect-only -q"
-    found = set(query("tests(//...) except attr(tags, no-database, //tests/sim/...)"))
-    selection = "-m", NOT_IN_LONG_PARTS, *END_TO_END
-    for line in lines_of(python, "-m", "pytest", *options.split(), *selection):
-        if match := re.fullmatch(r"([\w/]+)\.py(::[\w:]+)(.*)", line):
-            found.add(re.sub("/|::", ".", match[1] + match[2]) + match[3])
-    return found
+    selection = " and ".join(f"not part(name='{part}')" for part in LONG_PARTS)
+    command = [python, "-m", "pytest", *options.split(), "-m", selection, *END_TO_END]
+    env = os.environ | {"E2E_CHECK_SAMPLES": "1"}
+    done = subprocess.run(command, cwd=ROOT, env=env, capture_output=True, text=True)
+    if done.returncode:
+        sys.exit(done.stdout[-3000:] + done.stderr)
+    lines = done.stdout.splitlines()
+    matches = (re.fullmatch(r"([\w/]+)\.py(::[\w:]+)(.*)", line) for line in lines)
+    return {re.sub("/|::", ".", match[1] + match[2]) + match[3] for match in matches if match}
 
 
 def reported_tests(report: Path) -> set[str]:
@@ -71,9 +75,11 @@ def parts_without_job() -> set[str]:
 
 
 def main(reports: list[str]) -> int:
+    known = end_to_end_tests()
     left = unassigned_files()
     if reports:
-        left |= known_tests().difference(*(reported_tests(Path(name)) for name in reports))
+        known |= set(query("tests(//...) except attr(tags, no-database, //tests/sim/...)"))
+        left |= known.difference(*(reported_tests(Path(name)) for name in reports))
     for name in sorted(left):
         print(f"{name}: no part runs this test; see tests/parts.sh")
     parts = parts_without_job()

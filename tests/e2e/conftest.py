@@ -28,6 +28,7 @@ from kit.postgresql import PostgreSQL
 from kit.remote_broker import RemoteBroker
 from kit.rocketmq import OFFSET, RocketMQ
 from kit.rocketmq4 import rocketmq4  # noqa: F401
+from kit.samples import unused_patterns
 from kit.slow import SLOW
 from kit.template import drop_databases_below, fresh_database
 
@@ -62,6 +63,8 @@ def pytest_sessionstart(session):
 def pytest_collection_modifyitems(items):
     assign_groups(items)
     assign_parts(items)
+    if os.environ.get("E2E_CHECK_SAMPLES") and (unused := unused_patterns(items)):
+        raise pytest.UsageError(*(f"kit/samples.py: no test matches {each}" for each in unused))
     for item in items:
         if limit := item.get_closest_marker("timeout"):
             item.add_marker(pytest.mark.timeout(limit.args[0] * SLOW), append=False)
