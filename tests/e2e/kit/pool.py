@@ -6,47 +6,23 @@ tests that use one of the Java servers, which then starts only once. Those tests
 
 Most groups wait, so there are more workers than cores. The CPU-bound groups share one worker per
 core. If more of them ran at once, they would end no sooner, and servers would exceed timeouts.
+Of the others, the longest start first, so that all workers end at about the same time.
 """
 
+import json
 import os
+from pathlib import Path
 
 import pytest
 
 # Fixtures for a whole group. A test names one as an argument, or in its parameter `backend`.
 SERVERS = ("rocketmq4", "rocketmq", "local_rocketmq", "guarded_rocketmq", "kafka")
-# With their approximate durations in seconds, the longest first.
-CPU_BOUND = {
-    "test_console": 150,
-    "test_packages": 110,
-    "test_cluster_crash": 100,
-    "test_console_losses": 60,
-    "test_console_forms": 60,
-    "test_console_rules": 60,
-    "test_console_access": 50,
-    "test_generated_clients": 50,
-    "test_real_clients": 50,
-    "test_examples": 50,
-    "test_crash": 50,
-    "test_hostile": 45,
-    "test_api_document": 40,
-    "test_helm_chart": 30,
-    "test_slowloris": 15,
-}
-# Of the others, the longest start first, so that all workers end at about the same time.
-LONGEST = (
-    "test_released",
-    "test_postgresql_containment",
-    "test_postgresql_errors",
-    "test_rule_backlogs",
-    "test_postgresql_faults",
-    "test_order",
-    "test_churn",
-    "test_postgresql_restore",
-    "test_load_fleet",
-    "test_receipts_faults",
-    "test_product_actions",
-    "test_disk",
-)
+CPU_BOUND = """test_api_document test_cluster_crash test_console test_console_access
+    test_console_forms test_console_losses test_console_rules test_crash test_examples
+    test_generated_clients test_helm_chart test_hostile test_packages test_real_clients
+    test_slowloris""".split()
+RECORD = Path(__file__).resolve().parents[2] / "durations.json"  # tools/durations.py writes it
+UNRECORDED_S = 20
 
 
 def servers_of(item: pytest.Item) -> list[str]:
@@ -62,19 +38,29 @@ def group_of(item: pytest.Item) -> str:
     return next(iter(servers_of(item)), item.path.stem)
 
 
-def assign_cores() -> dict[str, str]:
+def recorded_seconds() -> dict[str, int]:
+    """By group. A file that runs in several stages has its seconds in the pool."""
+    stages = json.loads(RECORD.read_text())
+    files = {}
+    for name in sorted(stages, key="pool".__eq__):
+        files |= stages[name].get("files", {})
+    return {Path(name).stem: seconds for name, seconds in files.items()}
+
+
+def assign_cores(seconds: dict[str, int]) -> dict[str, str]:
     """Gives each CPU-bound group to the core that has the least work so far."""
-    seconds = {f"core-{n}": 0 for n in range(len(os.sched_getaffinity(0)))}
+    work = {f"core-{n}": 0 for n in range(len(os.sched_getaffinity(0)))}
     cores = {}
-    for group, duration in CPU_BOUND.items():
-        cores[group] = min(seconds, key=seconds.__getitem__)
-        seconds[cores[group]] += duration
+    for group in sorted(CPU_BOUND, key=lambda group: -seconds.get(group, UNRECORDED_S)):
+        cores[group] = min(work, key=work.__getitem__)
+        work[cores[group]] += seconds.get(group, UNRECORDED_S)
     return cores
 
 
 def assign_groups(items: list[pytest.Item]) -> None:
     """Marks each test with its worker's group and its servers, and sorts the tests by group."""
-    cores = assign_cores()
+    seconds = recorded_seconds()
+    cores = assign_cores(seconds)
     groups = {item: group_of(item) for item in items}
     for item, group in groups.items():
         # Chromium aborts all its requests when a network interface is added or removed.
@@ -83,8 +69,8 @@ def assign_groups(items: list[pytest.Item]) -> None:
         item.add_marker(pytest.mark.xdist_group(cores.get(group, group)))
         for name in servers_of(item):
             item.add_marker("kafka" if name == "kafka" else "rocketmq")
-    order = list(dict.fromkeys([*CPU_BOUND, *LONGEST, *groups.values()]))
-    items.sort(key=lambda item: order.index(groups[item]))
+    rank = {g: (g not in cores, -seconds.get(g, UNRECORDED_S), g) for g in groups.values()}
+    items.sort(key=lambda item: rank[groups[item]])
 
 
 def stop_unused_servers(item: pytest.Item, following: pytest.Item | None) -> None:
