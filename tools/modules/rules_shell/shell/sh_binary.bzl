@@ -1,4 +1,4 @@
-"""A script as a program, for Bazel 8."""
+"""A script as a program, for Bazel 8 and 9."""
 
 ATTRIBUTES = {"srcs": attr.label_list(allow_files = True), "data": attr.label_list(allow_files = True), "env": attr.string_dict()}
 

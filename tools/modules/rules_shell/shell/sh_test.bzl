@@ -1,4 +1,4 @@
-"""A script as a test, for Bazel 8."""
+"""A script as a test, for Bazel 8 and 9."""
 
 load(":sh_binary.bzl", "ATTRIBUTES", "link_script")
 

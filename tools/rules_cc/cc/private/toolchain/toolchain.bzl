@@ -1,12 +1,6 @@
-"""The system's compiler as a toolchain for Bazel 8, which has none built in. It optimizes and hardens as Bazel 4 and 7 do."""
+"""The system's compiler as a toolchain for Bazel 8."""
 
-_COMPILE = ["-U_FORTIFY_SOURCE", "-fstack-protector", "-Wall", "-Wno-free-nonheap-object", "-fno-omit-frame-pointer"]
-_COMPILE_BY_MODE = {
-    "opt": ["-g0", "-O2", "-D_FORTIFY_SOURCE=1", "-DNDEBUG", "-ffunction-sections", "-fdata-sections"],
-    "dbg": ["-g"],
-    "fastbuild": [],
-}
-_LINK = ["-fuse-ld=gold", "-Wl,-no-as-needed", "-Wl,-z,relro,-z,now", "-Wl,--gc-sections"]
+load(":flags.bzl", "LINK_FLAGS", "compile_flags")
 
 def _find_compiler(ctx):
     name = ctx.os.environ.get("CC", "gcc")
@@ -29,7 +23,6 @@ def _feature(name, actions = [], groups = []):
 def _toolchain_config(ctx):
     tools = {name: "/usr/bin/" + name for name in ("ar", "cpp", "ld", "nm", "objdump", "strip")}
     tools["gcc"] = ctx.attr.compiler
-    compile_flags = _COMPILE + _COMPILE_BY_MODE[ctx.var["COMPILATION_MODE"]]
     return cc_common.create_cc_toolchain_config_info(
         ctx = ctx,
         toolchain_identifier = "system",
@@ -40,9 +33,9 @@ def _toolchain_config(ctx):
         cxx_builtin_include_directories = ["/"],  # the compiler may be anywhere
         tool_paths = [struct(type_name = "tool_path", name = name, path = path) for name, path in tools.items()],
         features = [
-            _feature("default_compile_flags", ["c-compile", "c++-compile"], [_flags(compile_flags)]),
+            _feature("default_compile_flags", ["c-compile", "c++-compile"], [_flags(compile_flags(ctx))]),
             _feature("user_link_flags", ["c++-link-executable", "c++-link-dynamic-library"], [
-                _flags(_LINK),
+                _flags(LINK_FLAGS),
                 _flags(["%{user_link_flags}"], for_each = "user_link_flags"),
                 _flags(["-lstdc++", "-lm"]),
             ]),
