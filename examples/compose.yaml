@@ -23,7 +23,7 @@ x-node-environment: &node-environment
   DUNLIN_ROCKETMQ_ENDPOINT: rocketmq-proxy:8081
 
 x-rocketmq: &rocketmq
-  image: apache/rocketmq:5.4.0
+  image: apache/rocketmq:5.5.0
   volumes: ["../k8s/components/rocketmq:/etc/rocketmq:ro"]
   restart: on-failure
 
@@ -42,9 +42,9 @@ services:
     ports: ["127.0.0.1:1885:1883", "127.0.0.1:8085:8083"]
 
   postgresql:
-    image: postgres:17
+    image: postgres:18
     environment: {POSTGRES_USER: dunlin, POSTGRES_PASSWORD: postgresql-demo}
-    volumes: ["postgresql:/var/lib/postgresql/data"]
+    volumes: ["postgresql-18:/var/lib/postgresql"]    # another major version cannot open these files, so it gets another volume
     healthcheck:
       test: [CMD, pg_isready, --host=127.0.0.1, --username=dunlin]
       interval: 2s
@@ -77,4 +77,4 @@ services:
       rocketmq-topics: {condition: service_completed_successfully}
 
 volumes:
-  postgresql:
+  postgresql-18:

@@ -23,7 +23,7 @@ spec:
       automountServiceAccountToken: false
       containers:
       - name: postgresql
-        image: postgres:17
+        image: postgres:18
         env:
         - {name: POSTGRES_USER, value: dunlin}
         - name: POSTGRES_PASSWORD

@@ -100,7 +100,7 @@ autoscaling:
   maxReplicas:                      # empty: 10, and at least the minimum
   targetCPUUtilizationPercentage:   # empty: 70
   connectionsPerPod:                # empty: what fits in a third of the memory limit, up to 200,000; 0: scale by CPU alone
-  omitReplicas: false               # true: for Argo CD. In a running release, this first scales to one pod: see README.md
+  omitReplicas: false               # true: for rollbacks and Argo CD. In a running release, this first scales to one pod: see README.md
 
 podDisruptionBudget:        # with the component cluster
   enabled: true

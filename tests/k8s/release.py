@@ -19,10 +19,12 @@ SMALL = {"requests": {"cpu": "100m", "memory": "64Mi"}, "limits": {"memory": "51
 class Release:
     def __init__(self, namespace: str) -> None:
         self.namespace = namespace
+        self.program = "helm"
 
     def helm(self, verb: str, *arguments: str | Path, exact: bool = False, **values: Any) -> str:
         """Unless `exact`, new values get what the chart requires, such as anonymous clients."""
-        command = ["helm", verb, "dunlin", *map(str, arguments), "--namespace", self.namespace]
+        command = [self.program, verb, "dunlin", *map(str, arguments)]
+        command += ["--namespace", self.namespace]
         if values and not exact and "--reuse-values" not in arguments:
             values = decided(values)
         command += ["--values", "-"] if values else []

@@ -2,7 +2,15 @@
 
 import pytest
 
-from kit.helm import CHART, RELEASED_CHART
+from kit.helm import CHART, PRODUCTION, RELEASED_CHART, program
+from kit.node import wait_until
+
+
+@pytest.fixture(params=["helm4", "helm3"])
+def release(release, request):
+    if request.param == "helm3":
+        release.program = program("helm3")
+    return release
 
 
 def cluster_secret(release):
@@ -17,6 +25,31 @@ def test_a_rollback_to_the_first_revision_keeps_the_secret(release):
     assert cluster_secret(release) == first
 
 
+def test_a_rollback_keeps_added_pods_and_a_rotated_secret(release):
+    def spec():
+        return release.get("deployment", "dunlin")["spec"]
+
+    values = {"components": ["cluster", "autoscaler", "postgresql"]}
+    values["autoscaling"] = PRODUCTION["autoscaling"]
+    release.helm("install", CHART, **values, nodeSelector={"revision": "first"})
+    wait_until(lambda: spec()["replicas"] == 3, 60, "the autoscaler's minimum", every=0.5)
+    release.helm("upgrade", CHART, **values, nodeSelector={"revision": "second"})
+    release.kubectl("scale", "deployment/dunlin", "--replicas=5")
+    release.patch_secret("dunlin-cluster", secret="new")
+    release.helm("rollback", "1")
+    assert spec()["template"]["spec"]["nodeSelector"] == {"revision": "first"}
+    assert spec()["replicas"] == 5
+    assert cluster_secret(release) == {"secret": "bmV3"}
+
+
+def test_the_secret_outlives_the_release(release):
+    release.helm("install", CHART, replicas=0)
+    first = cluster_secret(release)
+    release.helm("uninstall")
+    release.helm("install", CHART, replicas=0)
+    assert cluster_secret(release) == first
+
+
 def test_a_secret_that_was_there_before_the_release_is_used(release):
     release.create_secret("dunlin-cluster", secret="own")
     release.helm("install", CHART, replicas=0)
@@ -25,7 +58,7 @@ def test_a_secret_that_was_there_before_the_release_is_used(release):
 
 
 def test_an_upgrade_to_the_former_chart_keeps_added_pods_and_a_rotated_secret(release):
-    """The README's alternative to a rollback, which keeps neither."""
+    """The README's alternative to a rollback, for revisions that contain both."""
     former = {
         "components": ["cluster", "autoscaler", "postgresql"],
         "pod": {"nodeSelector": {"a": "b"}},

@@ -1,4 +1,4 @@
-# Made by k8s/chart.py from the manifests in k8s, whose sum is d64cf355f12b356e.
+# Made by k8s/chart.py from the manifests in k8s, whose sum is 280c273afdf3e928.
 {{- include "dunlin.require" (list .Values "autoscaler" "cluster") }}
 {{- include "dunlin.require" (list .Values "client-address" "cluster") }}
 {{- include "dunlin.require" (list .Values "postgresql" "cluster") }}
@@ -585,7 +585,7 @@ spec:
         env:
         - name: JAVA_OPT_EXT
           value: -Xms256m -Xmx256m -Xmn128m
-        image: apache/rocketmq:5.4.0
+        image: apache/rocketmq:5.5.0
         name: rocketmq-names
         ports:
         - containerPort: 9876
@@ -638,7 +638,7 @@ spec:
         env:
         - name: JAVA_OPT_EXT
           value: -Xms512m -Xmx512m -Xmn256m
-        image: apache/rocketmq:5.4.0
+        image: apache/rocketmq:5.5.0
         name: rocketmq-proxy
         ports:
         - containerPort: 8081
@@ -699,7 +699,7 @@ spec:
         env:
         - name: JAVA_OPT_EXT
           value: -Xms1g -Xmx1g -Xmn512m -XX:MaxDirectMemorySize=1g
-        image: apache/rocketmq:5.4.0
+        image: apache/rocketmq:5.5.0
         name: rocketmq-broker
         ports:
         - containerPort: 10911

@@ -8,7 +8,7 @@ configMapGenerator:
   files: [broker.conf, rmq-proxy.json]
 images:
 - name: apache/rocketmq
-  newTag: 5.4.0
+  newTag: 5.5.0
 patches:
 - target: {kind: StatefulSet|Deployment, name: dunlin}
   patch: |-

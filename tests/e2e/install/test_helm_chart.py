@@ -14,6 +14,7 @@ import yaml
 
 from kit.helm import (
     CHART,
+    KUBERNETES,
     PRODUCTION,
     RELEASED_CHART,
     ROOT,
@@ -143,13 +144,17 @@ def production_values_of(released):
 
 @pytest.mark.parametrize("values", [*RELEASED_VALUES, production_values_of(RELEASED_CHART)])
 def test_released_values_give_the_objects_of_the_last_release(values, tmp_path):
-    """Only the version may differ."""
+    """Only the version, RocketMQ's minor version and the Secret's hook may differ."""
     version = yaml.safe_load((CHART / "Chart.yaml").read_text())["appVersion"]
 
     def comparable(chart):
         made = render(chart, **values)
-        made.get("Secret dunlin-cluster", {}).pop("data", None)  # random
-        return json.loads(json.dumps(made).replace(version, RELEASED_VERSION))
+        if secret := made.get("Secret dunlin-cluster"):
+            del secret["data"]  # random
+            for hook in ("helm.sh/hook", "helm.sh/hook-weight"):
+                secret["metadata"]["annotations"].pop(hook, None)
+        text = re.sub(r"(apache/rocketmq:5)[.\d]+", r"\1", json.dumps(made))
+        return json.loads(text.replace(version, RELEASED_VERSION))
 
     released = comparable(RELEASED_CHART)
     for chart in (CHART, with_defaults_of(RELEASED_CHART, tmp_path)):
@@ -233,7 +238,8 @@ def test_the_recipes_of_the_error_render(tmp_path):
     for chart in (CHART, with_defaults_of(RELEASED_CHART, tmp_path)):
         workloads = []
         for store in stores:
-            command = f"{program('helm')} template a {chart} --kube-version 1.34 {store} {anybody}"
+            command = f"{program('helm')} template a {chart} --kube-version {KUBERNETES}"
+            command += f" {store} {anybody}"
             made = by_name(subprocess.check_output(command, shell=True))
             (workload,) = (o for o in made.values() if o["apiVersion"] == "apps/v1")
             sessions = variables_of(made).get("DUNLIN_STORE_SESSIONS")

@@ -1,13 +1,14 @@
-"""Mistakes that the chart refuses unless `confirm` permits them."""
+"""Mistakes that the chart refuses unless `confirm` permits them, and what else it looks up."""
 
 import http.server
 import json
+import os
 import subprocess
 import threading
 
 import pytest
 
-from kit.helm import CHART, decided, program, render, template
+from kit.helm import CHART, KUBERNETES, by_name, decided, program, render, template
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(240)]  # the first test installs Helm
 DATABASE = ["cluster", "postgresql"]
@@ -26,18 +27,40 @@ def test_an_autoscaler_needs_a_cpu_request():
         render(**values | remedy)
 
 
+def discovery():
+    """The documents in which Helm finds the kinds of the chart's objects, by path."""
+    kinds = {
+        "v1": ["ConfigMap", "Secret", "Service"],
+        "apps/v1": ["Deployment", "StatefulSet"],
+        "networking.k8s.io/v1": ["NetworkPolicy"],
+        "policy/v1": ["PodDisruptionBudget"],
+    }
+    groups = [
+        {"name": api.removesuffix("/v1"), "versions": [{"groupVersion": api, "version": "v1"}]}
+        for api in kinds.keys() - {"v1"}
+    ]
+    documents = {
+        "/version": {"gitVersion": f"v{KUBERNETES}.0"},
+        "/api": {"kind": "APIVersions", "versions": ["v1"]},
+        "/apis": {"kind": "APIGroupList", "groups": groups},
+    }
+    for api, names in kinds.items():
+        listed = [{"name": f"{k.lower()}s", "kind": k, "namespaced": True} for k in names]
+        path = "/api/v1" if api == "v1" else f"/apis/{api}"
+        documents[path] = {"kind": "APIResourceList", "groupVersion": api, "resources": listed}
+    return documents
+
+
 class ApiServer(http.server.BaseHTTPRequestHandler):
-    """As much of Kubernetes as Helm's `lookup` needs, for the objects in `server.objects`."""
+    """As much of Kubernetes as Helm's dry run needs, with the objects in `server.objects`."""
 
     def do_GET(self):
         path = self.path.split("?")[0]
-        kinds = {"/api/v1": ["Secret"], "/apis/apps/v1": ["Deployment", "StatefulSet"]}
         plural, _, name = path.partition("/namespaces/dunlin/")[2].partition("/")
         found = [o for o in self.server.objects if f"{o['kind'].lower()}s" == plural]
-        if path in kinds:
-            listed = [{"name": f"{k.lower()}s", "kind": k, "namespaced": True} for k in kinds[path]]
-            body = {"kind": "APIResourceList", "resources": listed}
-        elif plural and not name:
+        if not plural:
+            body = discovery().get(path)
+        elif not name:
             body = {"apiVersion": "v1", "kind": "List", "items": found}
         else:
             body = next((o for o in found if o["metadata"]["name"] == name), None)
@@ -66,9 +89,12 @@ def upgrade(tmp_path):
     def run(objects, **values):
         server.objects = objects
         command = [program("helm"), "template", "fleet", CHART, "--is-upgrade", "--dry-run=server"]
-        command += ["--kubeconfig", kubeconfig, "--namespace", "dunlin", "--kube-version", "1.34"]
+        command += ["--kubeconfig", kubeconfig, "--namespace", "dunlin"]
+        command += ["--kube-version", KUBERNETES, "--disable-openapi-validation"]
+        command += ["--values", "-"]
+        environment = os.environ | {"KUBECACHEDIR": str(tmp_path / "cache")}
         return subprocess.run(
-            [*command, "--values", "-"], input=json.dumps(values), capture_output=True, text=True
+            command, input=json.dumps(values), capture_output=True, text=True, env=environment
         )
 
     yield run
@@ -102,3 +128,20 @@ def test_other_deployments_do_not_hinder_an_upgrade(upgrade):
     ):
         done = upgrade(live, **decided({}))
         assert done.returncode == 0, done.stderr
+
+
+def test_only_a_secret_that_belongs_to_the_release_is_part_of_a_revision(upgrade):
+    """A rollback would restore it."""
+
+    def rendered(*objects):
+        done = upgrade(objects, **decided({}))
+        assert done.returncode == 0, done.stderr
+        return by_name(done.stdout).get("Secret dunlin-cluster")
+
+    created = rendered()
+    assert created["metadata"]["annotations"]["helm.sh/hook"] == "pre-install,pre-upgrade"
+    assert rendered(created) is None
+    created["metadata"]["annotations"] = {"meta.helm.sh/release-name": "fleet"}
+    kept = rendered(created)
+    assert kept["metadata"]["annotations"] == {"helm.sh/resource-policy": "keep"}
+    assert kept["data"] == created["data"]

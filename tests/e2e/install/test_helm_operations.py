@@ -56,6 +56,13 @@ def test_the_replicas_can_be_left_to_the_autoscaler():
     assert "requires the component autoscaler" in refusal({"autoscaling": omit})
 
 
+def test_helm_3_renders_the_same_objects():
+    made = [render(helm=helm, **PRODUCTION, checkBeforeUpgrade=True) for helm in ("helm", "helm3")]
+    for objects in made:
+        del objects["Secret dunlin-cluster"]["data"]  # random
+    assert made[0] == made[1]
+
+
 def test_a_variable_replaces_that_of_the_chart():
     given = [
         {"name": "REGION", "value": "west"},

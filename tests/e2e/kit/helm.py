@@ -16,6 +16,7 @@ ROOT = Path(__file__).resolve().parents[3]
 CHART = ROOT / "k8s/chart"
 RELEASED_CHART = ROOT / "tests/released/chart.tgz"
 WITHOUT_MICROMAMBA = 3
+KUBERNETES = "1.38"
 # The values in the README.
 PRODUCTION = yaml.safe_load(
     re.search(r"```yaml(.*?)```", (CHART / "README.md").read_text(), re.S)[1]
@@ -56,15 +57,15 @@ def decided(values):
     return merge({"configuration": added}, values)
 
 
-def template(values, chart=CHART):
-    options = ["--namespace", "dunlin", "--kube-version", "1.34", "--values", "-"]
-    command = [program("helm"), "template", "fleet", chart, *options]
+def template(values, chart=CHART, helm="helm"):
+    options = ["--namespace", "dunlin", "--kube-version", KUBERNETES, "--values", "-"]
+    command = [program(helm), "template", "fleet", chart, *options]
     return subprocess.run(command, input=json.dumps(values), capture_output=True, text=True)
 
 
-def render(chart=CHART, **values):
+def render(chart=CHART, helm="helm", **values):
     """The chart's objects, by kind and name."""
-    done = template(decided(values), chart)
+    done = template(decided(values), chart, helm)
     assert done.returncode == 0 and "warning" not in done.stderr, done.stderr
     return by_name(done.stdout)
 

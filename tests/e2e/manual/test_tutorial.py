@@ -155,7 +155,8 @@ def test_the_kubernetes_trial_fits_the_stated_machine(trial):
     page = (DOCS / KUBERNETES).read_text()
     cores, memory = re.search(r"needs (\d+) free CPU cores and (\d+) GiB", page).groups()
     options = re.findall(r"--set\S* (?:'.*?'|\S+)", "".join(commands(KUBERNETES, "With Helm")))
-    render = f"{helm.program('helm')} template dunlin {helm.CHART} --kube-version 1.34 "
+    render = f"{helm.program('helm')} template dunlin {helm.CHART} "
+    render += f"--kube-version {helm.KUBERNETES} "
     chart = helm.by_name(subprocess.check_output(render + " ".join(options), shell=True))
     others = helm.kustomize(helm.ROOT / "k8s/load")
     others |= helm.by_name((helm.ROOT / "k8s/trial-database.yaml").read_text())
