@@ -28,6 +28,7 @@ dunlin_library(
         "//third_party:libpq",
         "//third_party:openssl",
         "//third_party:protobuf",
+        "//third_party:re2",
         "//third_party:yaml_cpp",
     ],
 )

@@ -6,6 +6,7 @@
 #include <limits>
 
 #include "base/utf8.hpp"
+#include "broker/config/secret_reference.hpp"
 #include "proto/config.pb.h"
 
 namespace dunlin::configuration {
@@ -128,7 +129,7 @@ class filler {
         if (entry.what == node::kind::null)
           wrong_.add(n.where, below, "this entry is empty", "remove it");
         section(entry, *into.GetReflection()->AddMessage(&into, &f), below);
-      } else if (scalar(entry, below)) {
+      } else if (scalar(entry, below) && !refuse_reference(entry, f, below, wrong_)) {
         into.GetReflection()->AddString(&into, &f, entry.text);
         from_[below] = entry.where;
       }
@@ -163,7 +164,7 @@ class filler {
         good = word(n, into, f, path);
         break;
       case FieldDescriptor::CPPTYPE_STRING:
-        good = text(n, f, path) && is_no_placeholder(n, f, path);
+        good = text(n, f, path) && !refuse_reference(n, f, path, wrong_);
         if (good) r.SetString(&into, &f, is_path(f) ? path_from(n.where, n.text) : n.text);
         break;
       case FieldDescriptor::CPPTYPE_DOUBLE:
@@ -179,14 +180,6 @@ class filler {
   bool text(const node& n, const FieldDescriptor& f, const std::string& path) {
     if (holds_json(f) ? utf8_valid(n.text) : printable(n.text)) return true;
     wrong_.add(n.where, path, "has control characters or bytes that are not UTF-8");
-    return false;
-  }
-
-  // The manual and the sample write "..." where a secret belongs.
-  bool is_no_placeholder(const node& n, const FieldDescriptor& f, const std::string& path) {
-    if (n.text != "..." || !f.options().GetExtension(proto::secret)) return true;
-    wrong_.add(n.where, path, "\"...\" is the placeholder of an example",
-               "replace it with a secret of your own, for example from: openssl rand -hex 24");
     return false;
   }
 

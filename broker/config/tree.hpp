@@ -31,6 +31,7 @@ struct node {
   place key_where;   // of its key
   struct member;
   std::vector<member> members;  // in order; keys are empty in a list
+  bool has_tag = false;         // a scalar with a YAML tag other than !!str
 
   node* find(std::string_view key);
 };

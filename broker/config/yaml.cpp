@@ -11,6 +11,10 @@ namespace dunlin::configuration {
 
 namespace {
 
+constexpr std::string_view nothing_is_expanded =
+    "the node expands no variables or templates: write the value itself, or use an override or a "
+    "file (docs/operate/configuration.md#secrets)";
+
 // Builds the tree from the parser's events: these carry a place for everything, which YAML::Node
 // does not.
 class builder : public YAML::EventHandler {
@@ -36,7 +40,7 @@ class builder : public YAML::EventHandler {
     if (!quoted && value.find(at_key() ? "\xC2\xA0" : ":\xC2\xA0") != std::string::npos)
       fault(mark, "contains a no-break space where YAML requires an ordinary space",
             "type the spaces of this line again");
-    add(mark, node::kind::scalar, value);
+    add(mark, node::kind::scalar, value, !quoted && tag != "?" && tag != "tag:yaml.org,2002:str");
   }
   void OnSequenceStart(const YAML::Mark& mark, const std::string&, YAML::anchor_t,
                        YAML::EmitterStyle::value) override {
@@ -77,7 +81,7 @@ class builder : public YAML::EventHandler {
   bool at_key() const {
     return !open_.empty() && open_.back().value.what == node::kind::map && !open_.back().has_key;
   }
-  void add(const YAML::Mark& mark, node::kind kind, const std::string& text) {
+  void add(const YAML::Mark& mark, node::kind kind, const std::string& text, bool has_tag = false) {
     if (at_key()) {
       if (kind == node::kind::null) fault(mark, "a key is missing", "write key: value");
       take_key(mark, text);
@@ -86,6 +90,7 @@ class builder : public YAML::EventHandler {
     node n;
     n.what = kind;
     n.text = text;
+    n.has_tag = has_tag;
     n.where = at(mark);
     put(std::move(n));
   }
@@ -100,7 +105,9 @@ class builder : public YAML::EventHandler {
   }
   void open(const YAML::Mark& mark, node::kind kind) {
     if (at_key()) {
-      fault(mark, "a key must be a word, not a list or a map", "write key: value");
+      const bool is_template = kind == node::kind::map && open_.back().value.members.empty();
+      fault(mark, "a key must be a word, not a list or a map",
+            is_template ? nothing_is_expanded : "write key: value");
       take_key(mark, "?");
     }
     if (open_.size() == depth_max) {
@@ -136,12 +143,12 @@ class builder : public YAML::EventHandler {
   node root_;
 };
 
-// Whether the line, counted from 0, is indented by tabs.
-bool has_tab_before_text(const std::string& text, int line) {
+// `line` counts from 0.
+std::string line_of_text(const std::string& text, int line) {
   std::istringstream in(text);
   std::string found;
   for (int i = 0; i <= line; ++i) std::getline(in, found);
-  return found.substr(0, found.find_first_not_of(" \t")).find('\t') != std::string::npos;
+  return found;
 }
 
 }  // namespace
@@ -171,8 +178,11 @@ node parse_yaml(const std::string& text, const std::string& source, faults& wron
   } catch (const YAML::Exception& e) {
     if (b.broken()) return b.take();
     const place where{source, std::max(e.mark.line, 0) + 1, std::max(e.mark.column, 0) + 1};
-    if (has_tab_before_text(text, e.mark.line))
+    const std::string line = line_of_text(text, e.mark.line);
+    if (line.substr(0, line.find_first_not_of(" \t")).contains('\t'))
       wrong.add(where, "", "this line begins with a tab", "YAML requires spaces: replace the tabs");
+    else if (line.contains(" ${") || line.contains(" {{"))
+      wrong.add(where, "", "this is not YAML: " + e.msg, nothing_is_expanded);
     else
       wrong.add(where, "", "this is not YAML: " + e.msg,
                 "look at the indentation, and quote values with \": \" in them");

@@ -8,7 +8,7 @@ import yaml
 
 from kit.deployment import both_clusters
 from kit.node import wait_until
-from kit.operator import dunlin, rewrite
+from kit.operator import dunlin, reload, rewrite
 from kit.permissions import (
     ADMIN,
     BACKEND,
@@ -311,3 +311,15 @@ def test_check_warns_of_an_automatic_subscription_beyond_a_role(make_node):
 def test_the_placeholder_of_an_example_is_no_password(make_node):
     code, said = check(make_node({}, start=False), users=[{"name": "ann", "password": "..."}])
     assert code == 2 and "access.users.0.password" in said and "placeholder" in said
+
+
+def test_a_variable_is_no_secret(deploy, monkeypatch):
+    node = deploy.single(CONFIG)
+    node.api.key = ADMIN
+    key = {"name": "ops", "role": "admin", "secret": "${BROKER_ADMIN_KEY}"}
+    rewrite(node, http=node.config["http"] | {"keys": [*CONFIG["http"]["keys"], key]})
+    assert reload(node)[0] == 422
+    code, _, told = dunlin(node, "check")
+    assert code == 2 and "DUNLIN_HTTP_KEYS_1_SECRET" in told and "secret_file" in told
+    monkeypatch.setenv("DUNLIN_HTTP_KEYS_1_SECRET", "a-real-$ecret-{of}-100%")
+    assert dunlin(node, "check")[0] == 0

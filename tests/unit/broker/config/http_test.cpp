@@ -25,7 +25,7 @@ TEST(HttpKeys, HaveANameAndASecret) {
       {"{name: a}", "http.keys.0: a key needs a secret or a secret_file"},
       {"{name: a, secret_file: x, " + secret + "}", "http.keys.0: a key needs a secret or"},
       {"{name: a, secret: short}", "http.keys.0.secret: a secret must have 16 to 1024 characters"},
-      {"{name: a, secret: REPLACE-this-by-a-random-secret}", "http.keys.0.secret: this is the ex"},
+      {"{name: a, secret: REPLACE-this-by-a-random-secret}", "http.keys.0.secret: has the place"},
       {"{name: a, secret: 'with spaces in between'}",
        "http.keys.0.secret: a secret must be ASCII without spaces"},
       {"{name: a, secret_file: /no/such}",
