@@ -30,6 +30,11 @@ std::string missing_p2p_rule(const decision& d) {
          (second == std::string::npos ? "/#" : filter.substr(second)) + "\", allow: publish}";
 }
 
+decision within_claim(const decision& of_role, decision of_claim) {
+  of_claim.by_claim = true;
+  return of_role.allowed && !of_claim.allowed ? of_claim : of_role;
+}
+
 }  // namespace
 
 std::string_view owner_of(std::string_view client_id) {
@@ -39,6 +44,7 @@ std::string_view owner_of(std::string_view client_id) {
 
 std::string explain(const decision& d) {
   if (d.out_of_scope) return "the topic is outside product.topics";
+  if (d.by_claim) return "the claim acl of its token does not allow it";
   if (!d.by) return "no matching ACL rule";
   if (d.lacks_p2p_rule)
     return "the ACL rule \"" + d.by->filter + "\" allows no point-to-point messages. Hint: add " +
@@ -48,8 +54,9 @@ std::string explain(const decision& d) {
 
 void note_p2p_denial(const role& r, const decision& d) {
   if (!d.lacks_p2p_rule || d.is_tolerated || !r.enforced()) return;
+  const std::string who = d.by_claim ? "tokens with a claim acl" : "role " + r.name();
   note_trouble(
-      {"access", "point-to-point messages of role " + r.name() + " were denied",
+      {"access", "point-to-point messages of " + who + " were denied",
        "a wildcard does not allow them; if they are intended, add " + missing_p2p_rule(d)});
 }
 
@@ -62,6 +69,7 @@ role::role(role_lines lines, std::vector<std::string> closed_groups)
       ends_connection_(lines.ends_connection),
       publishes_anywhere_(lines.publishes_anywhere),
       p2p_by_wildcard_(lines.p2p_by_wildcard),
+      tolerates_any_id_(lines.tolerates_any_id),
       closed_groups_(std::move(closed_groups)) {
   add(std::move(lines.rights));
   own_denials_ = static_cast<uint32_t>(denials_.size());
@@ -119,7 +127,17 @@ role role::for_devices(std::vector<std::string> scope) const {
   return copy;
 }
 
+role_ptr role::narrowed(const role_ptr& r, role_ptr claim) {
+  role copy = r ? *r : role(role_lines{.any_client_id = true});
+  copy.refuses_nothing_ = !r;
+  copy.tolerates_ = copy.tolerates_any_id_ = !copy.enforced_;
+  copy.enforced_ = true;
+  copy.claim_ = std::move(claim);
+  return std::make_shared<const role>(std::move(copy));
+}
+
 decision role::refusal(decision d) const {
+  if (refuses_nothing_) return {.allowed = true};
   d.allowed = d.is_tolerated = tolerates_;
   return d;
 }
@@ -138,7 +156,7 @@ bool role::names_group(std::string_view group) const {
   return std::ranges::find(permissions_, group, &line::group) != permissions_.end();
 }
 
-bool role::may_use_id(const core::topic_user& who) const {
+bool role::permits_id(const core::topic_user& who) const {
   return any_client_id_ || (!who.user_name.empty() && owner_of(who.client_id) == who.user_name);
 }
 
@@ -152,6 +170,7 @@ std::string role::make_id(std::string unique, std::string_view user_name) const 
 
 // A name must not open topics that begin with '$', or those of single clients ({parent}/p2p/...).
 rights::rights(role_ptr r, const core::topic_user& who) : role_(std::move(r)) {
+  if (role_->claim_) claim_ = std::make_shared<const rights>(role_->claim_, who);
   core::topic_user fitting;
   if (core::topic_pattern::fits(who.client_id)) fitting.client_id = who.client_id;
   if (core::topic_pattern::fits(who.user_name)) fitting.user_name = who.user_name;
@@ -169,6 +188,16 @@ std::string_view rights::filter_of(const role::line& l) const {
 }
 
 decision rights::may_publish(std::string_view topic, uint8_t qos, bool retain) const {
+  const decision d = publish_by_role(topic, qos, retain);
+  return claim_ ? within_claim(d, claim_->may_publish(topic, qos, retain)) : d;
+}
+
+decision rights::may_subscribe(std::string_view filter) const {
+  const decision d = subscribe_by_role(filter);
+  return claim_ ? within_claim(d, claim_->may_subscribe(filter)) : d;
+}
+
+decision rights::publish_by_role(std::string_view topic, uint8_t qos, bool retain) const {
   if (!role_->scope_has_topic(topic)) return {.out_of_scope = true};
   for (const role::line& d : role_->denials_)
     if (d.written.publish && mqtt::matches(d.filter, topic))
@@ -186,7 +215,7 @@ decision rights::may_publish(std::string_view topic, uint8_t qos, bool retain) c
   return role_->refusal({.by = wildcard, .lacks_p2p_rule = wildcard != nullptr});
 }
 
-decision rights::may_subscribe(std::string_view filter) const {
+decision rights::subscribe_by_role(std::string_view filter) const {
   const auto shared = mqtt::parse_shared(filter);
   if (shared) filter = shared->filter;
   if (!role_->scope_covers(filter)) return {.out_of_scope = true};
@@ -204,11 +233,12 @@ decision rights::may_subscribe(std::string_view filter) const {
 }
 
 bool rights::may_receive(std::string_view topic, bool is_p2p) const {
-  if (!role_->scope_has_topic(topic)) return false;
+  if (!role_->scope_has_topic(topic) || (claim_ && !claim_->may_receive(topic, is_p2p)))
+    return false;
   const auto applies = [&](const role::line& l) {
     return l.written.subscribe && mqtt::matches(filter_of(l), topic);
   };
-  return is_p2p || role_->tolerates_ ||
+  return is_p2p || role_->tolerates_ || role_->refuses_nothing_ ||
          (std::ranges::none_of(role_->denials_, applies) &&
           std::ranges::any_of(role_->permissions_, applies));
 }

@@ -46,6 +46,7 @@ struct role_lines {
   bool ends_connection = false;     // what it refuses ends the connection
   bool publishes_anywhere = false;  // publishing needs no permission, but denials apply
   bool p2p_by_wildcard = false;     // as in Alibaba Cloud, "parent/#" includes parent/p2p/...
+  bool tolerates_any_id = false;    // the rights are enforced, but `any_client_id` is not yet
 };
 
 struct decision {
@@ -53,7 +54,8 @@ struct decision {
   const right* by = nullptr;  // null: no right allows it
   bool out_of_scope = false;
   bool lacks_p2p_rule = false;  // `by` matches a point-to-point topic, but only with a wildcard
-  bool is_tolerated = false;    // `allowed` only because a device's role is not enforced yet
+  bool is_tolerated = false;    // `allowed` only because the role is not enforced yet
+  bool by_claim = false;        // the role allows it, but the token's claim does not
 
   bool is_permitted() const { return allowed && !is_tolerated; }
 };
@@ -61,6 +63,9 @@ std::string explain(const decision& d);
 
 // The name of the user that a client ID belongs to: USER or GROUP@@@USER.
 std::string_view owner_of(std::string_view client_id);
+
+class role;
+using role_ptr = std::shared_ptr<const role>;
 
 class role {
  public:
@@ -78,6 +83,10 @@ class role {
   // always enforced. Within it, a role that is not enforced tolerates what it would refuse.
   role for_devices(std::vector<std::string> scope) const;
   bool is_for_devices() const { return is_for_devices_; }
+  // Allows only what both allow; a null `r` allows everything. The claim, a token's ACL, is always
+  // enforced. Within it, a role that is not enforced tolerates what it would refuse.
+  static role_ptr narrowed(const role_ptr& r, role_ptr claim);
+  const role_ptr& claim() const { return claim_; }  // null: it is not narrowed
   // A copy with further rights: the grants of one user.
   role extended_by(std::vector<right> more) const;
   bool is_extended() const;
@@ -86,7 +95,11 @@ class role {
   // Whether a permission is for "$share/GROUP/...".
   bool names_group(std::string_view group) const;
   // A user owns the client IDs USER and GROUP@@@USER.
-  bool may_use_id(const core::topic_user& who) const;
+  bool permits_id(const core::topic_user& who) const;
+  bool tolerates_any_id() const { return tolerates_any_id_; }
+  bool may_use_id(const core::topic_user& who) const {
+    return tolerates_any_id_ || permits_id(who);
+  }
   // Makes a client ID of `unique` that its user may use again.
   std::string make_id(std::string unique, std::string_view user_name) const;
 
@@ -108,14 +121,15 @@ class role {
 
   std::string name_;
   bool any_client_id_, enforced_, ends_connection_;
-  bool publishes_anywhere_, p2p_by_wildcard_;
+  bool publishes_anywhere_, p2p_by_wildcard_, tolerates_any_id_;
+  bool refuses_nothing_ = false;  // only its claim does
   bool looks_at_packets_ = false, is_for_devices_ = false, tolerates_ = false;
   uint32_t own_denials_ = 0, own_permissions_ = 0;  // the rest came with extended_by()
   std::vector<line> denials_, permissions_;
   std::vector<std::string> closed_groups_;
   std::optional<std::vector<std::string>> scope_;  // none: all topics
+  role_ptr claim_;
 };
-using role_ptr = std::shared_ptr<const role>;
 
 // For `dunlin status`. Does nothing unless the role is enforced and `d` has lacks_p2p_rule.
 void note_p2p_denial(const role& r, const decision& d);
@@ -140,8 +154,11 @@ class rights {
 
  private:
   std::string_view filter_of(const role::line& l) const;
+  decision publish_by_role(std::string_view topic, uint8_t qos, bool retain) const;
+  decision subscribe_by_role(std::string_view filter) const;
 
   role_ptr role_;
+  std::shared_ptr<const rights> claim_;  // those of role::claim()
   // The permissions that have placeholders, filled in. Empty: that one is not for this client.
   std::vector<std::string> filled_;
 };

@@ -275,12 +275,12 @@ web_tokens::holder web_tokens::read_claims(std::string_view text, int64_t now_s)
     return {"its role claim is neither a string nor a list"};
   for (size_t i = 0; i < json_array_size(role); ++i)
     if (const char* name = json_string_value(json_array_get(role, i))) who.roles.emplace_back(name);
-  if (const json_t* acl = claim_at(claims.get(), options_.acl_claim);
-      !options_.acl_claim.empty() && acl && !json_is_null(acl))
+  const std::string acl_claim = options_.acl_claim.value_or("acl");
+  if (const json_t* acl = claim_at(claims.get(), acl_claim);
+      !acl_claim.empty() && acl && !json_is_null(acl))
     who.acl = json_text(acl);
   constexpr double year_3000_s = 32'503'680'000;
-  if (options_.ends_connection)
-    who.disconnect_ms = static_cast<uint64_t>(std::min(json_number_value(end), year_3000_s) * 1000);
+  who.expires_ms = static_cast<uint64_t>(std::min(json_number_value(end), year_3000_s) * 1000);
   return who;
 }
 

@@ -12,6 +12,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -34,7 +35,8 @@ class web_tokens {
     bool public_keys_only = false;       // the key set is published, so a secret in it is none
     bool may_be_empty = false;           // a set without usable keys is valid, and admits nobody
     bool configured_role_order = false;  // access.jwt.role_order
-    std::string acl_claim = {};          // empty: none
+    // Its permissions replace the role. Empty: none. Unset: those of "acl" narrow the role.
+    std::optional<std::string> acl_claim = {};
   };
   struct holder {
     std::string fault = {};  // empty: the token is good
@@ -42,7 +44,7 @@ class web_tokens {
     std::vector<std::string> roles = {};
     bool roles_are_list = false;  // then it may name roles of other applications
     bool key_is_unknown = false;  // a newer key set may have the key
-    uint64_t disconnect_ms = 0;   // since 1970; 0: the connection outlives the token
+    uint64_t expires_ms = 0;      // since 1970
     std::string issuer = {};
     uint64_t key_fingerprint = 0;  // of the key that has signed it
     std::string acl = {};          // as JSON; empty: it has none

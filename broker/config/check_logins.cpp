@@ -33,8 +33,6 @@ void check_login_file(const checker& k, const std::string& key, const std::strin
 }
 
 void check_jwt(const checker& k, const proto::Jwt& j) {
-  if (!j.acl_claim().empty() && k.config.access().roles().empty())
-    k.fault("access.jwt.acl_claim", "requires access.roles", "add a role named default");
   const bool is_bound = !j.issuer().empty() && !j.audience().empty();
   if (j.has_keys_url()) {
     check_login_url(k, "access.jwt.keys_url", j.keys_url(),

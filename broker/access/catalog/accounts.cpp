@@ -7,6 +7,7 @@
 
 #include "base/crypto.hpp"
 #include "base/log.hpp"
+#include "base/recent_troubles.hpp"
 #include "base/wall_clock.hpp"
 #include "broker/access/authenticate.hpp"
 #include "broker/access/catalog/device_secrets.hpp"
@@ -204,6 +205,23 @@ verdict check_certified(const login& l, const store* items) {
   return v;
 }
 
+// Whoever issues the tokens may widen permissions only if access.jwt.acl_claim says so.
+verdict let_in_with_claim(User u, const login& l, std::string_view acl, bool replaces_role) {
+  auto topics = read_emqx_acl(acl, {l.client_id, l.user_name});
+  if (!topics.ok())
+    return {reason::not_authorized,
+            "the token is refused: " + std::string(topics.status().message())};
+  if (replaces_role) {
+    *u.mutable_topics() = *std::move(topics);
+    return let_in_with_acl(std::move(u), l);
+  }
+  verdict v = let_in(u, l);
+  if (v.code == reason::success)
+    v.role = access::role::narrowed(v.role, std::make_shared<const access::role>(
+                                                access::role_lines{.rights = to_rights(*topics)}));
+  return v;
+}
+
 }  // namespace
 
 verdict let_in(const User& u, const login& l) {
@@ -240,15 +258,22 @@ verdict let_device_in(std::shared_ptr<const User> entry, const login& l) {
   return v;
 }
 
+verdict let_external_user_in(const User& u, const login& l) {
+  if (u.topics().empty()) return let_in(u, l);
+  access::role_lines own{.name = own_role(u.name()),
+                         .any_client_id = !l.roles || u.any_client_id(),
+                         .rights = to_rights(u.topics()),
+                         .tolerates_any_id = !l.roles || !l.roles->enforced()};
+  return {.user = u.name(),
+          .is_checked = true,
+          .is_elsewhere = true,
+          .role = std::make_shared<const access::role>(std::move(own))};
+}
+
 verdict let_in_with_acl(User u, const login& l) {
-  if (!l.roles)
-    return {.code = reason::not_authorized,
-            .why = "its acl cannot be enforced",
-            .cause = "an acl requires access.roles; add a role named default"};
-  const access::role_ptr usual = l.roles->find(access::default_role);
+  const access::role_ptr usual = l.roles ? l.roles->find(access::default_role) : nullptr;
   u.set_any_client_id(usual && usual->may_use_id({}));
-  u.clear_role();
-  return let_in(u, l);
+  return let_external_user_in(u, l);
 }
 
 access::role_ptr with_grants(access::role_ptr role, const User& u) {
@@ -335,15 +360,16 @@ verdict check_token(const login& l, const access::web_tokens* keys) {
   for (const std::string& name : holder.roles)
     if (u.role().empty() && (!holder.roles_are_list || (l.roles && l.roles->find(name))))
       u.set_role(name);
-  if (!holder.acl.empty()) {
-    auto topics = read_emqx_acl(holder.acl, {l.client_id, l.user_name});
-    if (!topics.ok())
-      return {reason::not_authorized,
-              "the token is refused: " + std::string(topics.status().message())};
-    *u.mutable_topics() = *std::move(topics);
-  }
-  verdict v = holder.acl.empty() ? let_in(u, l) : let_in_with_acl(u, l);
-  v.disconnect_ms = holder.disconnect_ms;
+  const bool replaces_role = keys->settings().acl_claim.has_value();
+  const bool has_acl = !holder.acl.empty() && (replaces_role || is_emqx_acl(holder.acl));
+  verdict v =
+      has_acl ? let_in_with_claim(std::move(u), l, holder.acl, replaces_role) : let_in(u, l);
+  if (!has_acl && !holder.acl.empty())
+    note_trouble({"tokens", "a claim acl that is not in EMQX's format was ignored",
+                  "it restricts nothing; if it is for another application, set "
+                  "access.jwt.acl_claim: \"\""});
+  // Its permissions end with the token. A client that stayed without any would lose messages.
+  if (has_acl || keys->settings().ends_connection) v.disconnect_ms = holder.expires_ms;
   v.found = {.by_jwt = true, .issuer = holder.issuer, .key_fingerprint = holder.key_fingerprint};
   return v;
 }

@@ -94,8 +94,10 @@ verdict check_token(const login& l, const access::web_tokens* keys);
 verdict let_in(const User& u, const login& l);
 // The same for a device with this evidence::entry. Needs `l.product`.
 verdict let_device_in(std::shared_ptr<const User> entry, const login& l);
-// The same for a user whose `topics` come from an acl of EMQX. The role "default" decides about
-// the client ID.
+// The same for a user of a JWT or of the authentication service. Its `topics` confine it even if
+// the node enforces no roles.
+verdict let_external_user_in(const User& u, const login& l);
+// The same if the `topics` come from an acl of EMQX. The role "default" decides about the client ID.
 verdict let_in_with_acl(User u, const login& l);
 // `role` with the grants of `u`. Null, which allows everything, stays null.
 access::role_ptr with_grants(access::role_ptr role, const User& u);

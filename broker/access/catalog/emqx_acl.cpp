@@ -135,7 +135,28 @@ bool depends_on_order(const acl_rule& earlier, const acl_rule& later) {
   return later.filled.starts_with('$') && mqtt::has_wildcard(earlier.filled.substr(0, 1));
 }
 
+bool is_emqx_rule(const json_t* rule) {
+  const std::string_view permission = string_of(json_object_get(rule, "permission"));
+  const bool has_topic = json_object_get(rule, "topic") || json_object_get(rule, "topics");
+  const bool has_action = !action_named(string_of(json_object_get(rule, "action"))).empty();
+  // One mistake in a rule must not lift all restrictions.
+  return (permission == "allow" || permission == "deny") + has_topic + has_action >= 2;
+}
+
+std::unique_ptr<json_t, void (*)(json_t*)> parse_acl(std::string_view json) {
+  return {json_loadb(json.data(), json.size(), JSON_REJECT_DUPLICATES, nullptr), json_decref};
+}
+
 }  // namespace
+
+bool is_emqx_acl(std::string_view json) {
+  const auto acl = parse_acl(json);
+  for (size_t i = 0; i < json_array_size(acl.get()); ++i)
+    if (is_emqx_rule(json_array_get(acl.get(), i))) return true;
+  for (const char* key : {"pub", "sub", "all"})
+    if (const json_t* list = json_object_get(acl.get(), key); json_is_array(list)) return true;
+  return json == "[]" || json == "{}";
+}
 
 Right rule_without_effect() {
   Right nothing;
@@ -146,8 +167,7 @@ Right rule_without_effect() {
 
 absl::StatusOr<google::protobuf::RepeatedPtrField<Right>> read_emqx_acl(
     std::string_view json, const core::topic_user& who) {
-  const std::unique_ptr<json_t, void (*)(json_t*)> acl(
-      json_loadb(json.data(), json.size(), JSON_REJECT_DUPLICATES, nullptr), json_decref);
+  const auto acl = parse_acl(json);
   acl_rules all;
   if (auto s = read_rules(acl.get(), all); !s.ok()) return s;
   while (!all.empty() && !all.back().allows && all.back().topic == "#") all.pop_back();

@@ -19,6 +19,9 @@ namespace dunlin::catalog {
 absl::StatusOr<google::protobuf::RepeatedPtrField<Right>> read_emqx_acl(
     std::string_view json, const core::topic_user& who);
 
+// Whether the JSON is meant as such an acl, even if read_emqx_acl() cannot translate it.
+bool is_emqx_acl(std::string_view json);
+
 // For an ACL that allows nothing: an empty one would mean the role "default".
 Right rule_without_effect();
 

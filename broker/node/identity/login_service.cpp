@@ -43,7 +43,7 @@ catalog::verdict to_verdict(const catalog::login_decision& d, const catalog::log
     return {reason::bad_user_name_or_password,
             "the authentication service (access.http) denied the login"};
   const catalog::User u = to_user(d.answer, l.user_name);
-  catalog::verdict v = d.has_acl ? let_in_with_acl(u, l) : let_in(u, l);
+  catalog::verdict v = d.has_acl ? let_in_with_acl(u, l) : let_external_user_in(u, l);
   v.disconnect_ms = d.expires_ms;
   return v;
 }

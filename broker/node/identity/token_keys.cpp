@@ -55,16 +55,17 @@ absl::StatusOr<std::shared_ptr<token_keys>> token_keys::start(const proto::Jwt& 
 }
 
 access::web_tokens::options token_keys::token_options() const {
-  return {.issuer = options_.issuer(),
-          .audience = options_.audience(),
-          .role_claim = options_.role_claim(),
-          .user_claim = options_.user_claim(),
-          .audience_claim = options_.audience_claim(),
-          .ends_connection = options_.disconnect_on_expiry(),
-          .public_keys_only = options_.has_keys_url(),
-          .may_be_empty = true,
-          .configured_role_order = options_.role_order() == proto::Jwt::CONFIGURATION,
-          .acl_claim = options_.acl_claim()};
+  return {
+      .issuer = options_.issuer(),
+      .audience = options_.audience(),
+      .role_claim = options_.role_claim(),
+      .user_claim = options_.user_claim(),
+      .audience_claim = options_.audience_claim(),
+      .ends_connection = options_.disconnect_on_expiry(),
+      .public_keys_only = options_.has_keys_url(),
+      .may_be_empty = true,
+      .configured_role_order = options_.role_order() == proto::Jwt::CONFIGURATION,
+      .acl_claim = options_.has_acl_claim() ? std::optional(options_.acl_claim()) : std::nullopt};
 }
 
 // A provider rotates its keys as a matter of routine, and an empty set may be a mistake. Neither

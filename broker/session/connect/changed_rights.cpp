@@ -332,7 +332,9 @@ std::function<bool(std::string_view)> may_inherit(const client& c, std::string_v
   session_base& s = c.owner();
   const auto all = [](std::string_view) { return true; };
   const settings& now = s.node().in_force();
-  if (!now.product && !(now.roles && now.roles->enforced())) return all;
+  const access::role_ptr role = c.login() ? c.login()->role() : nullptr;
+  const bool is_enforced = (now.roles && now.roles->enforced()) || (role && role->enforced());
+  if (!now.product && !is_enforced) return all;
   if (!former_user.empty() && former_user != s.user().user_name) return {};
   if (!s.connection()) {
     s.connects().set_out_of_step();  // so apply_rights() looks at the queue

@@ -26,8 +26,11 @@ void log_tolerated_connect(const core::topic_user& who, const std::string& role,
 // Empty: the role allows it.
 std::string refused_by(const access::role_ptr& role, const settings& s, const connect_request& r,
                        const core::topic_user& who) {
-  if (!r.assigned_id && !role->may_use_id(who))
-    return "the client ID does not belong to the user (client_id: own)";
+  if (!r.assigned_id && !role->permits_id(who)) {
+    std::string why = "the client ID does not belong to the user (client_id: own)";
+    if (!role->tolerates_any_id()) return why;
+    log_tolerated_connect(who, role->name(), why);
+  }
   if (role->is_confined() && s.users && s.users->has(access::owner_of(who.client_id)))
     return std::string(catalog::id_of_a_user);
   if (!r.last_will) return {};

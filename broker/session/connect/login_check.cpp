@@ -158,9 +158,12 @@ class login_checker {
   // A JWT or the authentication service has given it a role, or an ACL of its own.
   catalog::verdict external_role() const {
     if (r_.role().empty() && !r_.is_complete()) return configured_role();
-    if (r_.role() != catalog::own_role(r_.user())) return role_named(r_.role());
+    if (r_.role() != catalog::own_role(r_.user()))
+      return s_.roles ? role_named(r_.role()) : catalog::verdict();
     if (!held_) return {.role = role_for_will()};
-    if (s_.roles->enforced() && !(held_->role && held_->role->enforced()))
+    const bool was_enforced =
+        held_->role && held_->role->enforced() && !held_->role->tolerates_any_id();
+    if (s_.roles && s_.roles->enforced() && !was_enforced)
       return withdrawn("roles are enforced now, so it has to log in again");
     if (!held_->role || !held_->role->is_extended()) return {.role = held_->role};
     return {.role = std::make_shared<const access::role>(held_->role->without_extension())};
@@ -169,12 +172,19 @@ class login_checker {
   // A will is stored without the login's own ACL. That ACL cannot change, so its decision at
   // CONNECT stands in for it.
   access::role_ptr role_for_will() const {
-    return std::make_shared<const access::role>(access::role_lines{
-        .enforced = s_.roles->enforced(), .publishes_anywhere = !r_.will_needs_grant()});
+    return std::make_shared<const access::role>(
+        access::role_lines{.publishes_anywhere = !r_.will_needs_grant()});
   }
 
+  // A will or a delayed message needs no claim: it has passed that, and the claim cannot change.
   catalog::verdict external_user() const {
-    if (!s_.roles) return {};
+    catalog::verdict v = external_role_with_grants();
+    if (v.code == mqtt::reason::success && held_ && held_->role && held_->role->claim())
+      v.role = access::role::narrowed(v.role, held_->role->claim());
+    return v;
+  }
+
+  catalog::verdict external_role_with_grants() const {
     catalog::verdict v = external_role();
     if (v.code != mqtt::reason::success || !s_.external_grants) return v;
     if (!held_ && is_unchanged()) return {};  // the will was checked at CONNECT

@@ -66,18 +66,12 @@ def test_the_default_role_decides_the_client_id(login_with):
     assert [connect(OBJECT, client_id)[1] for client_id in ("c1", "ann")] == [DENIED, 0]
 
 
-def test_an_acl_is_not_ignored_for_lack_of_roles(deploy, dunlin_bin, tmp_path):
-    service = Service()
-    service.answer = {"result": "allow", "acl": OBJECT}
-    http = {"url": f"http://127.0.0.1:{service.server_port}/", "format": "emqx"}
-    node = deploy.single({"access": {"http": http}})
-    assert log_in(node, "ann", "pw")[1] == DENIED
-    node.await_log("an acl requires access.roles")
-    service.shutdown()
-
-    jwt = {"keys_url": "https://id.example/", "issuer": "i", "audience": "a", "acl_claim": "acl"}
-    done = check(dunlin_bin, tmp_path, {"access": {"jwt": jwt}})
-    assert done.returncode == 2 and "acl_claim: requires access.roles" in done.stderr
+def test_an_acl_is_not_ignored_for_lack_of_roles(login_with):
+    _, connect = login_with([])
+    c, code = connect(OBJECT)
+    assert code == 0
+    assert [c.subscribe(f, 1) for f in ("down/ann/#", "#")] == [1, DENIED]
+    assert [c.publish_acked(t) == DENIED for t in ("up/c1", "up/c2")] == [False, True]
 
 
 class FormHandler(BaseHTTPRequestHandler):

@@ -3,6 +3,7 @@
 import base64
 import hashlib
 import hmac
+import json
 import re
 import socket
 import subprocess
@@ -19,15 +20,20 @@ from kit.certificates import Authority
 from kit.frames import WebSocket
 from kit.node import Process, free_ports, wait_until
 from kit.operator import dunlin, reload, rewrite
-from kit.outside_logins import Service, log_in
+from kit.outside_logins import SECRET, Service, base64url, log_in, token
 from kit.wire import Wire
 
 pytestmark = pytest.mark.dunlin
 PAGE = (Path(__file__).resolve().parents[3] / "docs/operate/migration.md").read_text()
+PASSWORD = "pw"
 
 
 def block(begin):
     return re.search(rf"^```\w*\n({re.escape(begin)}.*?)^```$", PAGE, re.M | re.S)[1]
+
+
+def node_config(begin):
+    return yaml.safe_load(block(begin).replace("SECRET", PASSWORD))
 
 
 def mosquitto(folder, name, configuration):
@@ -101,7 +107,7 @@ def test_devices_move_first_over_the_built_in_bridge(make_node, old_port):
     backend.subscribe("sensors/#", 1)
     backend.publish_acked("commands/mode", "eco", retain=True)
     config = block("connectors:").replace("192.0.2.1:1883", f"127.0.0.1:{old_port}")
-    node = make_node(yaml.safe_load(config))
+    node = make_node(yaml.safe_load(config.replace("SECRET", PASSWORD)))
     wait_until(lambda: node.api.rule("commands")["sent"] == 1, what="the retained command")
     devices = [stayed, Wire.open(node.port, "moved", 5)]
     for n, device in enumerate(devices):
@@ -161,18 +167,18 @@ def test_mosquittos_passwords_and_the_translated_acl_give_the_same_access(make_n
     passwords.touch()
     for user in ("backend", "dashboard", "lamp1", "lamp2", "lamp3"):
         scheme = "sha512" if user == "lamp3" else "sha512-pbkdf2"  # of Mosquitto 1 and 2
-        command = ["mosquitto_passwd", "-H", scheme, "-b", passwords, user, "SECRET"]
+        command = ["mosquitto_passwd", "-H", scheme, "-b", passwords, user, PASSWORD]
         subprocess.run(command, check=True)
     acl.write_text(block("topic read"))
     keys = [{"name": "admin", "role": "admin", "secret": "s" * 32}]
-    node = make_node({**yaml.safe_load(block("# dunlin.yaml")), "http": {"keys": keys}})
+    node = make_node({**node_config("# dunlin.yaml"), "http": {"keys": keys}})
     command = re.search("`dunlin (catalog import .*?) FILE`", PAGE)[1]
     assert dunlin(node, *command.split(), str(passwords))[0] == 0
     assert [log_in(node, user, "wrong")[1] for user in ("lamp2", "lamp3")] == [0x86, 0x86]
 
     def exercise(port):
         backend, dashboard, lamp2, lamp3 = (
-            Wire.open(port, f"any-{user}", 5, user=user, password="SECRET")
+            Wire.open(port, f"any-{user}", 5, user=user, password=PASSWORD)
             for user in ("backend", "dashboard", "lamp2", "lamp3")
         )
         guest = Wire.open(port, "guest", 5)
@@ -222,9 +228,9 @@ def test_check_and_the_log_warn_of_limits_of_zero(make_node):
 
 
 def test_the_rights_from_emqx_decide_as_its_lines_say(make_node):
-    node = make_node(yaml.safe_load(block("access:")))
+    node = make_node(node_config("access:"))
     lamp, backend = (
-        Wire.open(node.port, f"any-{u}", 5, user=u, password="SECRET") for u in ("lamp1", "backend")
+        Wire.open(node.port, f"any-{u}", 5, user=u, password=PASSWORD) for u in ("lamp1", "backend")
     )
     assert (lamp.subscribe("devices/lamp1/config", 1), lamp.subscribe("#", 1)) == (1, 0x87)
     assert lamp.publish_acked("devices/lamp1/state") < 0x80
@@ -235,11 +241,23 @@ def test_the_rights_from_emqx_decide_as_its_lines_say(make_node):
     assert lamp.take().payload == b"dim"
 
 
+def test_a_token_cannot_take_the_client_id_of_another_device(make_node, tmp_path):
+    keys = tmp_path / "keys.json"
+    keys.write_text(json.dumps({"keys": [{"kty": "oct", "k": base64url(SECRET)}]}))
+    jwt = {"keys_file": str(keys), "issuer": "", "audience": "", "user_claim": "clientid"}
+    role = yaml.safe_load(re.search("such as `({name: default.*?)`", PAGE)[1])
+    node = make_node({"access": {"jwt": jwt, "roles": [role]}})
+    password = token(clientid="lamp", acl={"all": ["devices/${clientid}/#"]})
+    assert log_in(node, None, password, client_id="lock")[1] == 0x87
+    lamp = Wire.open(node.port, "lamp", 5, password=password)
+    assert [lamp.subscribe(f"devices/{name}/#", 1) for name in ("lamp", "lock")] == [1, 0x87]
+
+
 def test_the_log_names_clients_that_subscribe_to_more_than_their_rights(make_node):
-    config = yaml.safe_load(block("access:"))
+    config = node_config("access:")
     config["access"]["enforce"] = False
     node = make_node(config)
-    assert Wire.open(node.port, "greedy", 5, user="lamp1", password="SECRET").subscribe("#", 1) == 1
+    assert Wire.open(node.port, "greedy", 5, user="lamp1", password=PASSWORD).subscribe("#", 1) == 1
     node.await_log("would_be_forbidden")
     assert re.search("would_be_forbidden.*greedy", node.log())
 
@@ -275,8 +293,8 @@ def test_the_first_rewriting_decides_and_rights_are_for_the_new_topic(make_node)
         {"filter": "up/#", "regex": "^up/(.+)$", "to": f"{to}/%u/$1"} for to in ("devices", "x")
     ]
     topics = {"rewrite": rules, "auto_subscribe": [{"filter": "devices/%u/%c", "qos": 1}]}
-    node = make_node({**yaml.safe_load(block("access:")), "topics": topics})
-    lamp = Wire.open(node.port, "hall", 5, user="lamp1", password="SECRET")
+    node = make_node({**node_config("access:"), "topics": topics})
+    lamp = Wire.open(node.port, "hall", 5, user="lamp1", password=PASSWORD)
     assert lamp.publish_acked("up/config") == 0x87
     lamp.publish("up/hall", "on")
     assert lamp.take().topic == "devices/lamp1/hall"
@@ -291,7 +309,7 @@ def test_websocket_tls_with_certificates_of_clients(make_node, tmp_path):
         "ca": str(ca.certificate),
     }
     tls |= {"client_certificate": "required", "user_name_from": "cn"}
-    node = make_node(yaml.safe_load(block("access:")), start=False)
+    node = make_node(node_config("access:"), start=False)
     node.config["listeners"].append(
         {"name": "wss", "transport": "websocket_tls", "address": f"127.0.0.1:{port}", "tls": tls}
     )

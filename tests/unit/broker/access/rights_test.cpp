@@ -28,6 +28,41 @@ TEST(Rights, ANameThatIsNoLevelOfATopicOpensNothing) {
   }
 }
 
+rights narrowed_to_own_topics(std::optional<role_lines> lines) {
+  const auto claim = std::make_shared<const role>(role_lines{.rights = {{"+/%u"}, {"$SYS/#"}}});
+  const role_ptr wide = lines ? std::make_shared<const role>(std::move(*lines)) : nullptr;
+  return {role::narrowed(wide, claim), {"c", "ann"}};
+}
+
+TEST(Rights, AClaimOnlyNarrows) {
+  const auto r = narrowed_to_own_topics(role_lines{.rights = {{"home/#"}}});
+  for (const std::string_view topic : {"home/ann", "home/bob", "work/ann"}) {
+    EXPECT_EQ(may_publish(r, topic), topic == "home/ann") << topic;
+    EXPECT_EQ(r.may_subscribe(topic).allowed, topic == "home/ann") << topic;
+    EXPECT_EQ(r.may_receive(topic, false), topic == "home/ann") << topic;
+  }
+  EXPECT_TRUE(r.may_subscribe("$share/g/home/ann").allowed);
+  EXPECT_TRUE(r.may_subscribe("home/+").by_claim);
+  EXPECT_FALSE(r.role().may_use_id({"c", "ann"}));
+
+  const rights granted(std::make_shared<const role>(r.role().extended_by({{"work/#"}})),
+                       {"c", "ann"});
+  EXPECT_TRUE(may_publish(granted, "work/ann"));
+  EXPECT_FALSE(may_publish(granted, "work/bob"));
+}
+
+TEST(Rights, AClaimHoldsWithoutAnEnforcedRole) {
+  const auto none = narrowed_to_own_topics({});
+  const auto tried = narrowed_to_own_topics(role_lines{.enforced = false});
+  for (const rights& r : {none, tried}) {
+    EXPECT_TRUE(r.role().enforced() && r.role().may_use_id({"c", "ann"}));
+    EXPECT_TRUE(may_publish(r, "home/ann") && r.may_receive("$SYS/a", false));
+    EXPECT_FALSE(may_publish(r, "home/bob") || r.may_receive("home/bob", false));
+  }
+  EXPECT_TRUE(none.may_subscribe("$SYS/#").is_permitted());
+  EXPECT_TRUE(tried.may_subscribe("$SYS/#").is_tolerated);
+}
+
 TEST(Rights, ANameOpensNoTopicsOfTheServerAndOfOtherClients) {
   const auto dollar = of({{"%u/#"}, {"x/%u"}}, {"c", "$SYS"});
   EXPECT_FALSE(dollar.may_subscribe("$SYS/broker").allowed);

@@ -51,6 +51,17 @@ TEST(EmqxAcl, TakesPlainRulesAndAFinalDenialOfEverything) {
   EXPECT_EQ(translation_of('[' + rule_of("deny", "all", "#") + ']'), "nothing");
 }
 
+TEST(EmqxAcl, IsToldFromOtherClaimsOfThatName) {
+  for (const std::string& acl : std::initializer_list<std::string>{
+           "[]", "{}", R"({"sub":["a"]})", '[' + rule_of("allow", "all", "a") + ']',
+           '[' + rule_of("Deny", "all", "a") + ']',
+           "[1," + rule_of("deny", "pub", "a", R"(,"qos":1)") + ']'})
+    EXPECT_TRUE(is_emqx_acl(acl)) << acl;
+  for (const char* acl : {"true", R"("admin")", R"(["read"])", R"({"sub":"ann"})",
+                          R"({"paths":{"/a":{}}})", R"([{"permission":"allow","resource":"a"}])"})
+    EXPECT_FALSE(is_emqx_acl(acl)) << acl;
+}
+
 TEST(EmqxAcl, RefusesConditions) {
   for (const char* more :
        {R"(,"qos":[1])", R"(,"qos":0)", R"(,"retain":true)", R"(,"retain":false)",
