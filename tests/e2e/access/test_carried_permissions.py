@@ -96,7 +96,8 @@ def test_sessions_wills_and_delayed_messages_are_confined(start):
         assert backend.publish_acked(f"home/{name}/in", name) == 0
     with_token(node, "lamp", OWN, client_id="lock", **KEPT).expect_nothing()
     password = token(sub="lamp", acl=OWN)
-    assert connack(node, "lamp", password=password, will=will_to("home/lock/set")) == DENIED
+    will = will_to("home/lock/set")
+    assert connack(node, "lamp", user="lamp", password=password, will=will) == DENIED
 
     backend.subscribe("home/+/set", 1)
     lamp = with_token(node, "lamp", OWN, will=will_to("home/lamp/set"), **KEPT)
@@ -109,8 +110,8 @@ def test_sessions_wills_and_delayed_messages_are_confined(start):
 
 def test_permissions_end_with_their_token(start):
     node = start({"disconnect_on_expiry": False})
-    plain = with_token(node, "plain", seconds=2 * SLOW)
-    lamp = with_token(node, "lamp", OWN, seconds=2 * SLOW, **KEPT)
+    plain = with_token(node, "plain", seconds=3 * SLOW)
+    lamp = with_token(node, "lamp", OWN, seconds=3 * SLOW, **KEPT)
     lamp.subscribe("home/lamp/in", 1)
     assert is_thrown_out(lamp)
     assert plain.publish_acked("home/lamp/in", "missed") == 0
