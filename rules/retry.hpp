@@ -16,12 +16,17 @@ inline std::chrono::milliseconds retry_max(const proto::Rule& r) {
   return std::chrono::milliseconds(r.retry_max_ms());
 }
 
+// `first` after one failure, and twice as long after each further one.
+inline std::chrono::milliseconds doubled_wait(std::chrono::milliseconds first, uint32_t failures,
+                                              std::chrono::milliseconds longest) {
+  for (uint32_t i = 1; i < failures && first < longest; ++i) first *= 2;
+  return std::min(first, longest);
+}
+
 inline std::chrono::milliseconds retry_wait(const proto::Rule& r, uint32_t failures,
                                             std::chrono::milliseconds at_least = {}) {
-  auto wait = std::max(std::chrono::milliseconds(r.retry_min_ms()), at_least);
-  const auto longest = std::max(retry_max(r), at_least);
-  for (uint32_t i = 1; i < failures && wait < longest; ++i) wait *= 2;
-  return std::min(wait, longest);
+  return doubled_wait(std::max(std::chrono::milliseconds(r.retry_min_ms()), at_least), failures,
+                      std::max(retry_max(r), at_least));
 }
 
 // Spaces a rule's batches so that it keeps messages_per_second_max.

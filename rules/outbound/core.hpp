@@ -34,6 +34,7 @@
 #include "rules/outbound/entry_writer.hpp"
 #include "rules/outbound/failure_tolerance.hpp"
 #include "rules/outbound/lanes.hpp"
+#include "rules/outbound/replica_wait.hpp"
 #include "rules/outbound/set_aside.hpp"
 #include "rules/queue/message_queue.hpp"
 #include "rules/rate_meter.hpp"
@@ -173,6 +174,8 @@ class outbound_core {
     std::chrono::steady_clock::duration timeout{0};
     time_point grow_at;
     failure_tolerance tolerance;
+    replica_wait replicas;
+    uint64_t sent_with_probe = UINT64_MAX;  // by the rule, when the last such wait ended
   };
   struct waiting_round {
     size_t stores = 0, messages = 0;
@@ -205,7 +208,10 @@ class outbound_core {
 
   // core_send.cpp: from the lanes to the message queue.
   bool sending() const;
-  bool has_place() const { return requests_.size() < options_.rule.in_flight_max(); }
+  bool has_place() const {
+    return requests_.size() < options_.rule.in_flight_max() && queue_.replicas.allows(next_id_);
+  }
+  time_point next_send() const { return std::max(pace_.next(), queue_.replicas.due()); }
   bool has_expired(const device_message& m, instant now) const;
   uint64_t lane_key(const device_message& m) const;
   void send_due(instant now);
@@ -217,8 +223,10 @@ class outbound_core {
   void release_device(const message_ref& set_aside);
 
   // core_results.cpp: what the message queue has answered.
-  bool settle(request& r, const queue_result& result, bool all_sent, instant now);
+  bool settle(request& r, const queue_result& result, instant now);
   void on_accepted(const request& r, size_t count, instant now);
+  void await_replicas(uint64_t id, const queue_result& result, instant now);
+  void halve_batches(const request& too_slow, instant now);
   void on_retry(uint64_t id, const queue_result& result, instant now);
   void on_single_failure(uint64_t id, const queue_result& result, instant now);
   void split(uint64_t id, uint32_t failures, instant now);

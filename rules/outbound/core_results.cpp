@@ -21,9 +21,6 @@ constexpr uint32_t strikes_max = 5;          // see attempts::strikes
 constexpr int tolerance_lasts_backoffs = 3;  // of retry_max_ms
 // While the backend accepts nothing, the wait for the next message doubles after so many suspects.
 constexpr size_t suspects_per_backoff_step = 64;
-// RocketMQ has stored the messages, but its replicas have not. After so many tries that is enough:
-// each stores another copy.
-constexpr uint32_t stored_copies_max = 3;
 constexpr size_t letters_at_once_max = 1000, letter_bytes_at_once_max = size_t{4} << 20;
 constexpr std::chrono::seconds look_for_room_every{1};
 
@@ -34,17 +31,20 @@ void outbound_core::batch_sent(uint64_t id, const queue_result& result, instant 
   if (at == requests_.end()) return;
   request& r = at->second;
   if (!result.warning.empty()) note_error(result.warning, now);
-  if (result.what != outcome::ok) note_error(result.error, now);
-  const bool enough = result.stored && (options_.rule.acknowledge() == proto::Rule::STORED ||
-                                        r.tried.failures + 1 >= stored_copies_max);
+  if (result.what != outcome::ok || result.unreplicated) note_error(result.error, now);
+  if (result.what == outcome::ok && result.rejected.empty() && queue_.replicas.is_probe(id)) {
+    queue_.replicas = {};
+    queue_.sent_with_probe = counters_.sent + 1;
+  }
   const message_ref first = r.messages.front();
-  if (settle(r, result, enough || result.what == outcome::ok, now)) r.tried = {};
+  if (settle(r, result, now)) r.tried = {};
   // The message that was to be skipped has passed after all.
   if (!r.messages.empty() && first.is_before(r.messages.front())) r.skips = false;
   if (r.messages.empty()) {
     end_request(id, now);
   } else if (result.what != outcome::refused) {
-    on_retry(id, result, now);
+    result.unreplicated || queue_.replicas.is_probe(id) ? await_replicas(id, result, now)
+                                                        : on_retry(id, result, now);
   } else if (r.messages.size() > 1) {
     note_refusals(0, result.error, now);
     split(id, 0, now);
@@ -59,9 +59,9 @@ void outbound_core::batch_sent(uint64_t id, const queue_result& result, instant 
 }
 
 // Takes the messages out of the request that need no other attempt. Returns whether there were any.
-bool outbound_core::settle(request& r, const queue_result& result, bool all_sent, instant now) {
+bool outbound_core::settle(request& r, const queue_result& result, instant now) {
   enum class fate : uint8_t { open, sent, expired, rejected };
-  std::vector<fate> fates(r.messages.size(), all_sent ? fate::sent : fate::open);
+  std::vector<fate> fates(r.messages.size(), result.what == outcome::ok ? fate::sent : fate::open);
   for (const size_t index : result.delivered) fates.at(index) = fate::sent;
   for (const size_t index : result.expired) fates.at(index) = fate::expired;
   for (const auto& one : result.rejected) fates.at(one.index) = fate::rejected;
@@ -100,6 +100,7 @@ void outbound_core::on_accepted(const request& r, size_t count, instant now) {
     queue_.batch_max *= 2;
     queue_.grow_at = now.at + larger_batch_every;
   }
+  if (queue_.replicas.active()) return;  // only the probe tells that the broker is back
   // When the queue was away and is back, the waiting requests go at once. When it has taken other
   // requests all the time, the waiting ones were refused for a reason of their own: they keep
   // waiting.
@@ -117,6 +118,38 @@ void outbound_core::note_refusals(size_t count, const std::string& reason, insta
       options_.limits.refusals_max > 0 && queue_.refusals >= options_.limits.refusals_max;
   queue_.now = all ? health::misconfigured : health::running;
   if (all) note_error("the backend rejects every message: " + reason, now);
+}
+
+// The first request that is unreplicated becomes the probe. No message is at fault, so nothing is
+// split, set aside or given up.
+void outbound_core::await_replicas(uint64_t id, const queue_result& result, instant now) {
+  request& r = requests_.at(id);
+  if (queue_.now == health::running) queue_.down_since = now.at;
+  queue_.now = result.what == outcome::misconfigured ? health::misconfigured : health::retrying;
+  r.waiting = true;
+  r.due = now.at;
+  r.tried.error = result.error;
+  if (++r.tried.failures == 1) r.tried.sent_at_first = counters_.sent;
+  if (!queue_.replicas.active()) {
+    // A slow replica confirms each probe, and would then fail the same batches for ever.
+    const bool only_probe_passed =
+        r.sent_at_start == queue_.sent_with_probe && counters_.sent == queue_.sent_with_probe;
+    if (only_probe_passed && r.messages.size() > 1) halve_batches(r, now);
+    queue_.replicas.begin(id);
+  }
+  if (queue_.replicas.is_probe(id)) queue_.replicas.probe_failed(options_.rule, result, now.at);
+  if (r.skips) return skip_first(id, now);
+  if (queue_.replicas.is_probe(id) || r.messages.size() == 1) return;
+  put_back(r.messages);
+  end_request(id, now);
+}
+
+void outbound_core::halve_batches(const request& too_slow, instant now) {
+  queue_.batch_max =
+      std::min(queue_.batch_max, static_cast<uint32_t>(too_slow.messages.size() / 2));
+  queue_.timeout =
+      std::max<time_point::duration>(now.at - too_slow.started, std::chrono::seconds(1));
+  queue_.grow_at = now.at + larger_batch_every;
 }
 
 void outbound_core::on_retry(uint64_t id, const queue_result& result, instant now) {
@@ -146,9 +179,7 @@ void outbound_core::on_retry(uint64_t id, const queue_result& result, instant no
     return on_single_failure(id, result, now);
   }
   if (result.timed_out && result.retry_after.count() == 0) {
-    queue_.batch_max = std::min(queue_.batch_max, static_cast<uint32_t>(r.messages.size() / 2));
-    queue_.timeout = std::max<time_point::duration>(now.at - r.started, std::chrono::seconds(1));
-    queue_.grow_at = now.at + larger_batch_every;
+    halve_batches(r, now);
     put_back(r.messages);
     r.from->failures = r.tried.failures;
     return end_request(id, now);

@@ -48,9 +48,9 @@ std::chrono::steady_clock::time_point outbound_core::due() const {
   if (!sending()) return when;
   auto send_at = time_point::max();
   for (const auto& [id, r] : requests_)
-    if (r.waiting) send_at = std::min(send_at, r.due);
+    if (r.waiting && queue_.replicas.allows(id)) send_at = std::min(send_at, r.due);
   if (has_place()) send_at = std::min({send_at, lanes_.due(), aside_.due(counters_.sent)});
-  return std::min(when, std::max(send_at, pace_.next()));
+  return std::min(when, std::max(send_at, next_send()));
 }
 
 bool outbound_core::sending() const {
@@ -64,9 +64,9 @@ bool outbound_core::has_expired(const device_message& m, instant now) const {
 }
 
 void outbound_core::send_due(instant now) {
-  for (auto next = requests_.begin(); next != requests_.end() && now.at >= pace_.next();) {
+  for (auto next = requests_.begin(); next != requests_.end() && now.at >= next_send();) {
     const auto& [id, r] = *next++;
-    if (!r.waiting || r.due > now.at) continue;
+    if (!r.waiting || r.due > now.at || !queue_.replicas.allows(id)) continue;
     r.steps_aside ? step_aside(id, now.at, now) : send_again(id, now);
   }
   // Messages that were set aside take at most half of the places from the others.
@@ -74,7 +74,7 @@ void outbound_core::send_due(instant now) {
       static_cast<size_t>(aside_.empty() ? 0 : std::ranges::count_if(requests_, [](const auto& r) {
         return !r.second.from;
       }));
-  while (has_place() && now.at >= pace_.next()) {
+  while (has_place() && now.at >= next_send()) {
     const bool is_due = now.at >= aside_.due(counters_.sent);
     lane* l = is_due && retried * 2 < options_.rule.in_flight_max() ? nullptr : lanes_.next(now.at);
     if (l) {
@@ -103,7 +103,9 @@ void outbound_core::send_from(lane& l, instant now) {
   r.tried.failures = l.failures;
   r.tried.sent_at_first = r.tried.sent_at_last = counters_.sent;
   const uint32_t messages_max =
-      std::min({lanes_.batch_max(l), queue_.batch_max, pacer::batch_max(options_.rule)});
+      queue_.replicas.active()
+          ? 1
+          : std::min({lanes_.batch_max(l), queue_.batch_max, pacer::batch_max(options_.rule)});
   uint32_t taken = 0;
   device_message m;
   for (; !l.messages.empty() && builder.count() < messages_max; ++taken) {
@@ -133,7 +135,7 @@ void outbound_core::send_from(lane& l, instant now) {
 }
 
 // Sends the same batch, unless it has messages with an expiry: those that have expired are left
-// out, and the others say how much time they have now.
+// out, and the others say how much time they have now. A probe keeps only its first message.
 void outbound_core::send_again(uint64_t id, instant now) {
   request& r = requests_.at(id);
   device_message m;
@@ -149,7 +151,8 @@ void outbound_core::send_again(uint64_t id, instant now) {
   if (r.messages.empty()) return end_request(id, now);
   batch_builder builder(options_, r.built_ms);
   auto rest = r.messages.begin();
-  for (; rest != r.messages.end(); ++rest) {
+  for (const auto end = queue_.replicas.active() ? rest + 1 : r.messages.end(); rest != end;
+       ++rest) {
     const auto size = backlog_.read_message(*rest, m);
     if (builder.add(m, backlog_.number_of(*rest), size) != batch_builder::added) break;
   }
@@ -161,6 +164,7 @@ void outbound_core::send_again(uint64_t id, instant now) {
 
 void outbound_core::send(uint64_t id, request& r, batch_builder& b, instant now) {
   r.waiting = false;
+  queue_.replicas.sent(id);
   r.started = now.at;
   r.sent_at_start = counters_.sent;
   pace_.add(options_.rule, r.messages.size(), now.at);
@@ -179,6 +183,7 @@ void outbound_core::put_back(const std::vector<message_ref>& messages) {
 void outbound_core::end_request(uint64_t id, instant now) {
   lane* from = requests_.extract(id).mapped().from;
   if (from) lanes_.answered(*from, now.at);
+  queue_.replicas.request_ended(id);
 }
 
 // Must precede finish(), which may free the record.

@@ -72,9 +72,10 @@ struct queue_result {
   // ack() and nack(), with outcome::refused: receipts that name no delivery any more. The others
   // are done. Empty where the queue does not tell which.
   std::vector<std::string> refused = {};
-  // send(), with outcome::retry: the queue has the messages, but not yet as safely as it should
-  // have them, for example at its replicas. Another try stores them once more.
-  bool stored = false;
+  // send(): the broker has not flushed or replicated the messages, so a failover can lose them.
+  // Consumers can see them, and each retry adds a copy. The outcome is retry, or ok if the
+  // connector accepts that risk; `error` is set either way.
+  bool unreplicated = false;
   // nack(): the receipt that names the delivery from now on; empty: the former one still does.
   std::string receipt = {};
   // With outcome::retry: the server asks for no request before this time has passed.
@@ -98,6 +99,9 @@ struct queue_result {
   std::string warning = {};
   // nack(): RocketMQ will not deliver the message again, and moves it to "%DLQ%GROUP" instead.
   bool was_last_attempt = false;
+  // With `unreplicated`: the backend gives requests to so many queues of several brokers in turn,
+  // so a few more attempts may reach another broker. 0: they would not.
+  uint32_t queues_in_turn = 0;
 };
 
 // Whether an error of OpenSSL says that the server has rejected the client's certificate, or

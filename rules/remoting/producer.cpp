@@ -10,13 +10,12 @@
 #include "rules/remoting/client.hpp"
 #include "rules/remoting/connector.hpp"
 #include "rules/remoting/messages.hpp"
+#include "rules/rocketmq/answers.hpp"
+#include "rules/rocketmq/broker_outages.hpp"
 #include "rules/rocketmq/message_limits.hpp"
 
 namespace dunlin::rules::remoting {
 namespace {
-
-// Batches that need no order avoid a broker for so long after it has failed.
-constexpr std::chrono::seconds broker_avoided_for{10};
 
 std::string_view client_id_in(const queue_message& m) {
   const auto at = std::ranges::find(m.properties, "clientId", &property::first);
@@ -35,7 +34,9 @@ class producer final : public io_thread {
   };
 
   explicit producer(proto::Rocketmq options)
-      : client_(std::move(options)), group_(client_.wire_name("GID_dunlin")) {}
+      : accepts_unreplicated_(options.accept_unreplicated()),
+        client_(std::move(options)),
+        group_(client_.wire_name("GID_dunlin")) {}
   void take(job j);
 
  private:
@@ -65,12 +66,16 @@ class producer final : public io_thread {
   void finish() override { client_.close(); }
   void refresh(const std::string& topic, topic_state& t);
   void send(topic_state& t, job& j);
-  size_t rotate(topic_state& t);
+  void send_to(topic_state& t, const std::string& topic, size_t queue_index,
+               const std::vector<const queue_message*>& messages,
+               std::function<void(queue_result)> done);
+  broker_outages::choice rotate(topic_state& t);
 
+  const bool accepts_unreplicated_;
   client client_;
   const std::string group_;
   std::map<std::string, topic_state> topics_;
-  std::map<std::string, clock::time_point> failed_at_;  // by the broker's address
+  broker_outages outages_;
   clock::time_point used_;
 };
 
@@ -102,21 +107,22 @@ void producer::refresh(const std::string& topic, topic_state& t) {
   });
 }
 
-size_t producer::rotate(topic_state& t) {
+broker_outages::choice producer::rotate(topic_state& t) {
   const auto& queues = t.route.writable;
-  const auto now = clock::now();
-  std::erase_if(failed_at_, [&](const auto& one) { return now - one.second > broker_avoided_for; });
-  for (size_t left = queues.size(); left > 0; --left) {
-    const size_t index = ++t.next_queue % queues.size();
-    if (!failed_at_.contains(t.route.brokers[queues[index].broker].address)) return index;
-  }
-  return ++t.next_queue % queues.size();
+  t.next_queue = (t.next_queue + 1) % queues.size();
+  if (outages_.empty()) return {t.next_queue, std::nullopt};
+  std::vector<std::string_view> addresses;
+  addresses.reserve(queues.size());
+  for (const write_queue& q : queues) addresses.emplace_back(t.route.brokers[q.broker].address);
+  const auto chosen = outages_.choose(addresses, t.next_queue, clock::now());
+  t.next_queue = chosen.target;
+  return chosen;
 }
 
 void producer::send(topic_state& t, job& j) {
   const auto batch = std::make_shared<open_batch>(open_batch{std::move(j.done)});
   std::map<size_t, std::vector<const queue_message*>> parts;
-  const size_t any_queue = j.ordered ? 0 : rotate(t);
+  const auto [any_queue, probe] = j.ordered ? broker_outages::choice{} : rotate(t);
   for (size_t i = 0; i < j.messages.size(); ++i) {
     queue_message& m = j.messages[i];
     if (auto why = refusal(m); !why.empty()) {
@@ -128,29 +134,35 @@ void producer::send(topic_state& t, job& j) {
   }
   if (parts.empty()) return batch->answer();
   batch->parts = parts.size();
-  const int64_t now_ms = wall_clock_ms();
   for (const auto& [index, messages] : parts) {
-    const write_queue& queue = t.route.writable[index];
-    const broker_route& broker = t.route.brokers[queue.broker];
     std::vector<size_t> indexes;
     indexes.reserve(messages.size());
     for (const queue_message* m : messages)
       indexes.push_back(static_cast<size_t>(m - j.messages.data()));
-    client_.call({broker.address, j.topic, group_},
-                 send_request({group_, j.topic, broker.name, queue.id}, messages, now_ms),
-                 [this, &t, batch, address = broker.address, indexes = std::move(indexes)](
-                     queue_result r, const frame&) {
-                   if (r.what == outcome::ok) {
-                     batch->delivered.insert(batch->delivered.end(), indexes.begin(),
-                                             indexes.end());
-                   } else if (r.what != outcome::refused) {
-                     t.suspect = true;
-                     failed_at_[address] = clock::now();
-                   }
-                   batch->result = worse_result(std::move(batch->result), std::move(r));
-                   if (--batch->parts == 0) batch->answer();
-                 });
+    send_to(t, j.topic, index, messages, [batch, indexes = std::move(indexes)](queue_result r) {
+      if (r.what == outcome::ok)
+        batch->delivered.insert(batch->delivered.end(), indexes.begin(), indexes.end());
+      batch->result = worse_result(std::move(batch->result), std::move(r));
+      if (--batch->parts == 0) batch->answer();
+    });
   }
+  if (probe) send_to(t, j.topic, *probe, {parts[any_queue].front()}, [](const queue_result&) {});
+}
+
+void producer::send_to(topic_state& t, const std::string& topic, size_t queue_index,
+                       const std::vector<const queue_message*>& messages,
+                       std::function<void(queue_result)> done) {
+  const write_queue& queue = t.route.writable[queue_index];
+  const broker_route& broker = t.route.brokers[queue.broker];
+  client_.call(
+      {broker.address, topic, group_},
+      send_request({group_, topic, broker.name, queue.id}, messages, wall_clock_ms()),
+      [this, &t, address = broker.address, done = std::move(done)](queue_result r, const frame&) {
+        r = judge_unreplicated(std::move(r), accepts_unreplicated_);
+        if (r.what != outcome::ok && r.what != outcome::refused) t.suspect = true;
+        outages_.note(address, r, clock::now());
+        done(std::move(r));
+      });
 }
 
 io_thread::sleep producer::turn() {

@@ -3,6 +3,8 @@
 #include <string_view>
 #include <utility>
 
+#include "rules/rocketmq/answers.hpp"
+
 namespace dunlin::rules::remoting {
 namespace {
 
@@ -57,8 +59,8 @@ std::pair<outcome, std::string> interpret(const frame& f, const call_subject& ab
 }
 
 int severity(const queue_result& r) {
-  if (r.what == outcome::ok) return 0;
-  if (r.stored) return 1;
+  if (r.what == outcome::ok) return r.unreplicated ? 1 : 0;
+  if (r.unreplicated) return 5;  // the retries of any other result would store many copies
   return r.what == outcome::refused ? 2 : r.what == outcome::retry ? 3 : 4;
 }
 
@@ -69,15 +71,15 @@ queue_result judge_response(const frame& f, const call_subject& about) {
       (f.code >= response_code::nothing_new && f.code <= response_code::no_offset))
     return {};
   auto [what, hint] = interpret(f, about);
-  const bool stored =
+  const bool unreplicated =
       f.code >= response_code::flush_timeout && f.code <= response_code::replica_timeout;
-  if (stored) hint = "the messages are stored, but not yet flushed or replicated";
-  return {.what = stored ? outcome::retry : what,
+  if (unreplicated) hint = unreplicated_text;
+  return {.what = unreplicated ? outcome::retry : what,
           .code = f.code,
           .error = "RocketMQ at " + about.server + ": " + hint + " (code " +
                    std::to_string(f.code) +
                    (f.remark.empty() ? "" : ": " + short_remark(f.remark)) + ')',
-          .stored = stored};
+          .unreplicated = unreplicated};
 }
 
 queue_result malformed_response(const std::string& server) {

@@ -150,9 +150,8 @@ meaning meaning_of(int code, std::string_view text, const rocketmq_call& call) {
       return {outcome::misconfigured,
               "the server does not support this call: RocketMQ 5 is needed"};
     default:
-      // Busy (429xx), timed out (40800, 504xx), failing (5xxxx), stored but not yet flushed or
-      // replicated (50002, 50401, 50402), a code of a newer server: what is not known to be final
-      // is tried again.
+      // Busy (429xx), timed out (40800, 504xx), failing (5xxxx), a code of a newer server: what is
+      // not known to be final is tried again.
       return {outcome::retry, {}};
   }
 }
@@ -161,11 +160,24 @@ meaning meaning_of(int code, std::string_view text, const rocketmq_call& call) {
 
 queue_result classify(int code, std::string_view text, const rocketmq_call& call) {
   auto [what, hint] = meaning_of(code, text, call);
-  const bool stored = call.what == "send" && (code == 50002 || code == 50401 || code == 50402);
+  // HA_NOT_AVAILABLE, MASTER_PERSISTENCE_TIMEOUT and SLAVE_PERSISTENCE_TIMEOUT
+  const bool unreplicated =
+      call.what == "send" && (code == 50002 || code == 50401 || code == 50402);
+  if (unreplicated) hint = unreplicated_text;
   if (what == outcome::ok) return {outcome::ok, code, {}};
   std::string error = std::string(call.what) + ": ";
   if (!hint.empty()) error += hint + "; the server said ";
-  return {what, code, error + std::to_string(code) + " " + first_line(text), {}, stored};
+  return {what, code, error + std::to_string(code) + " " + first_line(text), {}, unreplicated};
+}
+
+queue_result judge_unreplicated(queue_result sent, bool is_accepted) {
+  if (!sent.unreplicated) return sent;
+  if (is_accepted) sent.what = outcome::ok;
+  sent.error += is_accepted ? ". They count as sent, because of rocketmq.accept_unreplicated"
+                            : ". Hint: restore the broker's slave or disk, or make a master "
+                              "without a slave an ASYNC_MASTER. To risk losing messages instead, "
+                              "set rocketmq.accept_unreplicated: true";
+  return sent;
 }
 
 queue_result classify_transport(int grpc_code, std::string_view text, std::string_view endpoint) {

@@ -23,9 +23,14 @@ struct rocketmq_call {
 inline constexpr int rocketmq_ok = 20000;
 inline constexpr int rocketmq_nothing_new = 40401;  // a long poll that ended without a message
 inline constexpr int rocketmq_multiple = 30000;     // each entry has its own code
+inline constexpr std::string_view unreplicated_text =
+    "the broker has not flushed or replicated the messages";
 
 // For an answer of the server.
 queue_result classify(int code, std::string_view text, const rocketmq_call& call);
+
+// Applies rocketmq.accept_unreplicated to the result of a send, in either protocol.
+queue_result judge_unreplicated(queue_result sent, bool is_accepted);
 
 // For a call that ended without an answer. The server may have carried it out or not.
 queue_result classify_transport(int grpc_code, std::string_view text, std::string_view endpoint);

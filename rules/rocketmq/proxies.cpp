@@ -28,6 +28,14 @@ std::vector<std::string> brokers_of(const wire::QueryRouteResponse& route) {
   return names;
 }
 
+uint32_t writable_queues_of(const wire::QueryRouteResponse& route) {
+  return static_cast<uint32_t>(
+      std::ranges::count_if(route.message_queues(), [](const wire::MessageQueue& q) {
+        return (q.permission() == wire::WRITE || q.permission() == wire::READ_WRITE) &&
+               q.broker().id() == 0;
+      }));
+}
+
 std::vector<std::string> proxies_of(const wire::QueryRouteResponse& route,
                                     const std::string& home) {
   std::vector<std::string> named;

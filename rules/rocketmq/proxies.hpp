@@ -8,6 +8,7 @@
 //   std::vector<std::string> all = proxies_of(response, "rocketmq:8081");
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <vector>
 
@@ -22,5 +23,8 @@ std::vector<std::string> proxies_of(const apache::rocketmq::v2::QueryRouteRespon
 
 // The names of the readable master brokers.
 std::vector<std::string> brokers_of(const apache::rocketmq::v2::QueryRouteResponse& route);
+
+// The queues of all masters that are open for writing.
+uint32_t writable_queues_of(const apache::rocketmq::v2::QueryRouteResponse& route);
 
 }  // namespace dunlin::rules

@@ -11,6 +11,7 @@
 
 #include "base/wall_clock.hpp"
 #include "rules/rocketmq/answers.hpp"
+#include "rules/rocketmq/broker_outages.hpp"
 #include "rules/rocketmq/calls.hpp"
 #include "rules/rocketmq/consumer.hpp"
 #include "rules/rocketmq/convert.hpp"
@@ -77,6 +78,10 @@ class rocketmq_queue final : public message_queue {
 
   // On the event loop's thread.
   void start_send(std::string topic, std::vector<queue_message> batch, result_function done);
+  void send_elsewhere(const std::string& topic, std::vector<queue_message> batch,
+                      const rocketmq_routes::servers& servers, result_function done);
+  void send_to(rocketmq_server& server, std::string topic, std::vector<queue_message> batch,
+               result_function done);
   std::string send_fault(const std::string& topic, const std::vector<queue_message>& batch,
                          outcome& what) const;
   void start_receive(const receive_request& what, std::function<void(received)> done);
@@ -103,6 +108,7 @@ class rocketmq_queue final : public message_queue {
   // By ID, the available_ms of messages that were given back, which a redelivery lacks. Those that
   // return to other nodes stay, so it is emptied when it is full. On the thread.
   std::map<std::string, int64_t> returned_;
+  broker_outages outages_;  // by the address of the proxy; on the thread
   std::unique_ptr<char[]> block_ = std::make_unique<char[]>(arena_block_bytes);
   google::protobuf::Arena arena_{
       arena_options(block_.get())};  // on the thread; one request at a time
@@ -135,7 +141,33 @@ void rocketmq_queue::start_send(std::string topic, std::vector<queue_message> ba
   outcome what{};
   if (auto why = send_fault(topic, batch, what); !why.empty())
     return done({what, 0, "send: " + why});
+  if (!batch.front().message_group.empty() || !outages_.is_unreplicated(client_.home().address))
+    return send_to(client_.home(), std::move(topic), std::move(batch), std::move(done));
+  routes_.find(topic, [this, topic, batch = std::move(batch), done = std::move(done)](
+                          const auto& servers, const auto&) mutable {
+    if (client_.loop().closing()) return done(closed());
+    send_elsewhere(topic, std::move(batch), servers, std::move(done));
+  });
+}
 
+// A proxy inside a broker sends only to that broker, so another proxy gets the batch. Any other
+// proxy picks the broker itself.
+void rocketmq_queue::send_elsewhere(const std::string& topic, std::vector<queue_message> batch,
+                                    const rocketmq_routes::servers& servers, result_function done) {
+  std::vector<std::string_view> addresses;
+  addresses.reserve(servers.size());
+  for (const rocketmq_server* s : servers) addresses.emplace_back(s->address);
+  const auto [target, probe] = outages_.choose(addresses, 0, std::chrono::steady_clock::now());
+  if (probe) send_to(*servers[*probe], topic, {batch.front()}, [](const queue_result&) {});
+  send_to(*servers[target], topic, std::move(batch),
+          [queues = routes_.queues_in_turn(topic), done = std::move(done)](queue_result r) {
+            if (r.unreplicated) r.queues_in_turn = queues;
+            done(std::move(r));
+          });
+}
+
+void rocketmq_queue::send_to(rocketmq_server& server, std::string topic,
+                             std::vector<queue_message> batch, result_function done) {
   auto* request = google::protobuf::Arena::CreateMessage<wire::SendMessageRequest>(&arena_);
   auto* resource = google::protobuf::Arena::CreateMessage<wire::Resource>(&arena_);
   client_.name_resource(*resource, topic);
@@ -145,12 +177,18 @@ void rocketmq_queue::start_send(std::string topic, std::vector<queue_message> ba
   client_.unary<wire::SendMessageResponse>(
       client_.client_id(), client_.request_timeout(),
       [&](grpc::ClientContext* c) {
-        return client_.home().stub->AsyncSendMessage(c, *request, client_.queue());
+        return server.stub->AsyncSendMessage(c, *request, client_.queue());
       },
-      [this, topic = std::move(topic), done = std::move(done)](
+      [this, &server, topic = std::move(topic), done = std::move(done)](
           const grpc::Status& status, const wire::SendMessageResponse& response) {
-        if (!status.ok()) return done(client_.home().failed(status));
-        done(classify(response.status().code(), response.status().message(), {"send", topic, {}}));
+        const wire::Status& said = response.status();
+        queue_result r =
+            status.ok()
+                ? judge_unreplicated(classify(said.code(), said.message(), {"send", topic, {}}),
+                                     client_.options().accept_unreplicated())
+                : server.failed(status);
+        outages_.note(server.address, r, std::chrono::steady_clock::now());
+        done(std::move(r));
       });
   arena_.Reset();  // the call holds the request's bytes
 }

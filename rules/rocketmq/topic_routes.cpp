@@ -40,6 +40,7 @@ void rocketmq_routes::ask(const std::string& topic, route& r) {
             if (q.broker().id() == 0) r.lost.erase(q.broker().name());
           r.behind = r.readable = brokers_of(response);
           if (r.all.size() > 1 || r.behind.size() == 1) r.behind.clear();
+          r.queues_in_turn = r.behind.empty() ? 0 : writable_queues_of(response);
         }
         if (r.all.empty()) r.all = {&client_.home()};
         for (auto& f : std::exchange(r.waiting, {})) f(r.all, r.behind);

@@ -33,12 +33,15 @@ class rocketmq_routes {
   const std::map<std::string, int64_t>& lost(const std::string& topic) {
     return routes_[topic].lost;
   }
+  // As queue_result::queues_in_turn.
+  uint32_t queues_in_turn(const std::string& topic) { return routes_[topic].queues_in_turn; }
 
  private:
   using clock = std::chrono::steady_clock;
   struct route {
     servers all;
     brokers behind, readable;
+    uint32_t queues_in_turn = 0;
     std::map<std::string, int64_t> lost;
     clock::time_point ask_at;
     std::vector<found> waiting;

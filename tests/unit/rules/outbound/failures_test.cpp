@@ -20,29 +20,6 @@ outbound_options one_by_one() {
   return o;
 }
 
-TEST(OutboundCore, WhatTheReplicasLackIsSentOnceOrAFewTimes) {
-  for (const auto& [acknowledge, copies] :
-       {std::pair{proto::Rule::STORED, 1}, std::pair{proto::Rule::DELIVERED, 3}}) {
-    auto o = one_by_one();
-    o.rule.set_acknowledge(acknowledge);
-    outbound_world w(o);
-    const auto ticket = w.store("c", "1");
-    w.advance(5ms);
-    for (int i = 0; i < copies; ++i) {
-      ASSERT_EQ(w.flying.size(), 1u) << i;
-      w.answer_stored();
-      w.advance(10s);
-    }
-    EXPECT_TRUE(w.flying.empty());
-    EXPECT_TRUE(w.disk.empty());
-    EXPECT_EQ(w.answers.at(ticket), ec::none);
-    const auto s = w.core.status(w.now);
-    EXPECT_EQ(s.state, "running");
-    EXPECT_EQ(s.sent, 1u);
-    EXPECT_EQ(s.last_error, "a replica lags");
-  }
-}
-
 TEST(OutboundCore, RequestsThatFailWhileOthersSucceedGiveTheirPlaces) {
   outbound_world w(one_by_one());
   // The queue does not take the first two, and they have both places.

@@ -105,14 +105,6 @@ class outbound_world {
     return requests;
   }
 
-  // The queue has the oldest batch, but its replicas do not.
-  void answer_stored() {
-    const auto id = flying.at(0).first;
-    flying.erase(flying.begin());
-    core.batch_sent(id, {outcome::retry, 50402, "a replica lags", {}, true}, now);
-    settle();
-  }
-
   // Carries out effects until there are none.
   void settle() {
     for (auto effects = core.take_effects(); !effects.empty(); effects = core.take_effects()) {

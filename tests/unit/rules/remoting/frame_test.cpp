@@ -90,14 +90,19 @@ TEST(Results, OnlyAnIllegalMessageIsRefused) {
   EXPECT_EQ(judged(13).what, outcome::refused);
   for (const int code : {1, 2, 10, 11, 12, 14, 999}) {
     EXPECT_EQ(judged(code).what, outcome::retry) << code;
-    EXPECT_EQ(judged(code).stored, code >= 10 && code <= 12) << code;
+    EXPECT_EQ(judged(code).unreplicated, code >= 10 && code <= 12) << code;
   }
 }
 
-TEST(Results, ABatchIsStoredOnlyIfAllOfItsPartsAre) {
-  EXPECT_TRUE(worse_result(judged(0), judged(12)).stored);
-  EXPECT_FALSE(worse_result(judged(12), judged(2)).stored);
-  EXPECT_EQ(worse_result(judged(12), judged(13)).what, outcome::refused);
+TEST(Results, ABatchIsUnreplicatedIfAnyOfItsPartsIs) {
+  for (const int other : {0, 2, 13, 17}) {
+    EXPECT_TRUE(worse_result(judged(other), judged(12)).unreplicated) << other;
+    EXPECT_EQ(worse_result(judged(12), judged(other)).what, outcome::retry) << other;
+  }
+  const queue_result accepted{.error = {}, .unreplicated = true};
+  EXPECT_TRUE(worse_result(judged(0), accepted).unreplicated);
+  EXPECT_FALSE(worse_result(accepted, judged(2)).unreplicated);
+  EXPECT_EQ(worse_result(accepted, judged(13)).what, outcome::refused);
   EXPECT_EQ(worse_result(judged(2), judged(13)).what, outcome::retry);
 }
 

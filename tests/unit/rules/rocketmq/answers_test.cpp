@@ -30,12 +30,22 @@ TEST(RocketmqErrors, BusyFailingAndUnknownCodesAreTriedAgain) {
   }
 }
 
-TEST(RocketmqErrors, WhatOnlyTheReplicasMissIsStored) {
+TEST(RocketmqErrors, WhatTheDiskOrTheReplicasLackIsUnreplicated) {
   for (const int code : {50002, 50401, 50402}) {
-    EXPECT_TRUE(classify(code, "some text", a_send).stored) << code;
-    EXPECT_FALSE(classify(code, "some text", a_receive).stored) << code;
+    EXPECT_TRUE(classify(code, "some text", a_send).unreplicated) << code;
+    EXPECT_FALSE(classify(code, "some text", a_receive).unreplicated) << code;
   }
-  EXPECT_FALSE(classify(50001, "some text", a_send).stored);
+  EXPECT_FALSE(classify(50001, "some text", a_send).unreplicated);
+}
+
+TEST(RocketmqErrors, OnlyTheKeyMakesAnUnreplicatedMessageSent) {
+  for (const bool is_accepted : {false, true}) {
+    const auto r = judge_unreplicated(classify(50402, "some text", a_send), is_accepted);
+    EXPECT_EQ(r.what, is_accepted ? outcome::ok : outcome::retry);
+    EXPECT_TRUE(says(r, "rocketmq.accept_unreplicated")) << r.error;
+    EXPECT_EQ(says(r, "ASYNC_MASTER"), !is_accepted) << r.error;
+  }
+  EXPECT_EQ(judge_unreplicated(classify(50400, "some text", a_send), true).what, outcome::retry);
 }
 
 TEST(RocketmqErrors, FaultsOfTheMessageAreRefused) {

@@ -49,5 +49,11 @@ TEST(RocketmqRoute, OnlyMastersWithReadableQueuesCount) {
   EXPECT_EQ(proxies_of(route({{"a"}, {"b", wire::READ}}), "a:8081"), (list{"a:8081", "b:8081"}));
 }
 
+TEST(RocketmqRoute, OnlyWritableQueuesOfMastersGetMessages) {
+  EXPECT_EQ(writable_queues_of(
+                route({{"a"}, {"b", wire::WRITE}, {"c", wire::READ}, {"d", wire::READ_WRITE, 1}})),
+            2u);
+}
+
 }  // namespace
 }  // namespace dunlin::rules
