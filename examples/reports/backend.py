@@ -39,6 +39,16 @@ def store(body: bytes) -> None:
     print(f"backend: a batch of {len(messages)}; stored so far: {json.dumps(totals)}")
 
 
+def store_patiently(body: bytes) -> None:
+    """Receiving more instead would use up each envelope's 17 deliveries within minutes."""
+    while True:
+        try:
+            return store(body)
+        except sqlite3.OperationalError as error:  # the database is locked, or its disk is full
+            print(f"backend: {error}", file=sys.stderr)
+            time.sleep(1)
+
+
 def connect() -> SimpleConsumer:
     proxy = ClientConfiguration(endpoint, Credentials())
     while True:
@@ -56,7 +66,7 @@ consumer, announced = connect(), False
 while True:
     try:
         for envelope in consumer.receive(ENVELOPES_MAX, INVISIBLE_S):
-            store(envelope.body)
+            store_patiently(envelope.body)
             consumer.ack(envelope)  # after the commit, so that a crash loses nothing
     except Exception as error:  # RocketMQ is down, or does not know this consumer yet
         print(f"backend: {error}", file=sys.stderr)
