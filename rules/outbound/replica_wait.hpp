@@ -46,7 +46,7 @@ class replica_wait {
         now + std::max(doubled_wait(std::chrono::milliseconds(rule.retry_min_ms()), step, longest),
                        result.retry_after);
   }
-  // If it was the probe, which has expired or become a dead letter, another message takes its place.
+  // Another message replaces a probe that has expired or become a dead letter.
   void request_ended(uint64_t request) {
     if (probe_ != request) return;
     probe_ = 0;
