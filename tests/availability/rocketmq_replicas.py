@@ -31,8 +31,8 @@ SMALL = {
 JAVA = """set -e
 . "$0/env.sh"
 rmq_fetch "$0/pom.xml" "$RMQ_LIB" -Drocketmq.version="$RMQ_VERSION"
-cc -O2 -shared -fPIC -o "$RMQ_RUN/loopback_bind.so" "$0/loopback_bind.c" -ldl
-export ROCKETMQ_HOME=$RMQ_RUN RMQ_HOST LD_PRELOAD=$RMQ_RUN/loopback_bind.so
+rmq_compile_shim
+export ROCKETMQ_HOME=$RMQ_RUN RMQ_HOST LD_PRELOAD=$RMQ_SHIM
 exec java "${RMQ_JAVA_ACCESS[@]}" -Xmx320m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 \
   -XX:-UsePerfData -Djava.net.preferIPv4Stack=true -Duser.home="$RMQ_RUN" \
   -Djava.io.tmpdir="$RMQ_RUN" -Dtls.server.mode=disabled \
