@@ -8,7 +8,7 @@ import pytest
 from kit.checker import built_program
 from kit.seed import SEED
 
-pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(3600)]
+pytestmark = [pytest.mark.dunlin, pytest.mark.no_schema, pytest.mark.timeout(3600)]
 
 
 def test_the_fake_and_postgresql_return_the_same_for_random_calls(database):
