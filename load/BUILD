@@ -1,11 +1,32 @@
-load("//tools/bazel:cc.bzl", "dunlin_library", "dunlin_program")
+load("//tools/bazel:cc.bzl", "RARE", "dunlin_library", "dunlin_program")
+
+OPTIONS = [
+    "fleet_options.cpp",
+    "options.cpp",
+]
 
 dunlin_library(
     name = "load",
-    srcs = glob(["*.cpp"], exclude = ["main.cpp"]),
-    hdrs = glob(["*.hpp"]),
+    srcs = glob(["*.cpp"], exclude = ["main.cpp"] + OPTIONS),
     linkopts = ["-lpthread"],
     visibility = ["//visibility:public"],
+    deps = [
+        ":headers",
+        ":options",
+    ],
+)
+
+# Optimizing CLI11 would take as long as compiling the rest.
+dunlin_library(
+    name = "options",
+    srcs = OPTIONS,
+    copts = RARE,
+    deps = [":headers"],
+)
+
+dunlin_library(
+    name = "headers",
+    hdrs = glob(["*.hpp"]),
     deps = [
         "//base",
         "//broker/access",

@@ -1,10 +1,9 @@
-load("//tools/bazel:cc.bzl", "COLD", "dunlin_library")
+load("//tools/bazel:cc.bzl", "dunlin_library")
 
 dunlin_library(
     name = "csv",
     srcs = ["csv.cpp"],
     hdrs = ["csv.hpp"],
-    copts = COLD,
     visibility = ["//visibility:public"],
     deps = ["//third_party:absl_status"],
 )
@@ -13,7 +12,6 @@ dunlin_library(
     name = "user_file",
     srcs = ["text.cpp", "user_file.cpp"],
     hdrs = ["text.hpp", "user_file.hpp"],
-    copts = COLD,
     visibility = ["//visibility:public"],
     deps = [
         ":csv",

@@ -1,4 +1,4 @@
-load("//tools/bazel:cc.bzl", "dunlin_binary", "dunlin_test")
+load("//tools/bazel:cc.bzl", "UNOPTIMIZED", "dunlin_binary", "dunlin_test")
 
 package(default_visibility = ["//visibility:private"])
 
@@ -7,6 +7,7 @@ dunlin_binary(
     name = "rocketmq_queue_e2e",
     testonly = True,
     srcs = ["rocketmq_queue_e2e.cpp"],
+    copts = UNOPTIMIZED,
     deps = [
         "//rules/rocketmq",
         "//third_party:gtest_main",

@@ -1,4 +1,4 @@
-load("//tools/bazel:cc.bzl", "dunlin_binary", "dunlin_fuzz", "dunlin_library")
+load("//tools/bazel:cc.bzl", "UNOPTIMIZED", "dunlin_binary", "dunlin_fuzz", "dunlin_library")
 
 package(default_visibility = ["//visibility:private"])
 
@@ -14,6 +14,7 @@ dunlin_library(
         ":libfuzzer": [],
         "//conditions:default": ["driver.cpp"],
     }),
+    precompiled = False,
 )
 
 dunlin_library(
@@ -267,6 +268,7 @@ dunlin_binary(
         "record_seeds.hpp",
         "text_seeds.hpp",
     ],
+    copts = UNOPTIMIZED,
     deps = [
         ":connection_program",
         ":record_kind",

@@ -1,4 +1,4 @@
-load("//tools/bazel:cc.bzl", "COLD", "dunlin_binary", "dunlin_library", "dunlin_test")
+load("//tools/bazel:cc.bzl", "UNOPTIMIZED", "dunlin_binary", "dunlin_library", "dunlin_test")
 
 package(default_visibility = ["//visibility:private"])
 
@@ -14,7 +14,6 @@ dunlin_library(
         ],
     ),
     hdrs = glob(["*.hpp"]),
-    copts = COLD,
     visibility = ["//tests:__subpackages__"],
     deps = ["//third_party:absl_status"],
 )
@@ -23,6 +22,7 @@ dunlin_binary(
     name = "check",
     testonly = True,
     srcs = ["main.cpp"],
+    copts = UNOPTIMIZED,
     deps = [":history"],
 )
 

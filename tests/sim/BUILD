@@ -1,4 +1,4 @@
-load("//tools/bazel:cc.bzl", "COLD", "dunlin_library", "dunlin_test")
+load("//tools/bazel:cc.bzl", "dunlin_library", "dunlin_test")
 
 package(default_visibility = ["//visibility:private"])
 
@@ -287,7 +287,6 @@ dunlin_library(
         "faults.hpp",
         "simulation.hpp",
     ],
-    copts = COLD,
     deps = [
         ":nodes",
         "//tests/history",

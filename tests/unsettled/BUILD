@@ -1,4 +1,4 @@
-load("//tools/bazel:cc.bzl", "COLD", "dunlin_binary", "dunlin_library")
+load("//tools/bazel:cc.bzl", "UNOPTIMIZED", "dunlin_binary", "dunlin_library")
 
 package(default_visibility = ["//visibility:private"])
 
@@ -13,7 +13,6 @@ dunlin_library(
         "generator.hpp",
         "participant.hpp",
     ],
-    copts = COLD,
     visibility = ["//tests:__subpackages__"],
     deps = [
         "//broker/mqtt",
@@ -27,5 +26,6 @@ dunlin_binary(
     name = "drive",
     testonly = True,
     srcs = ["main.cpp"],
+    copts = UNOPTIMIZED,
     deps = [":generator"],
 )

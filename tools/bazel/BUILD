@@ -1,4 +1,4 @@
-load(":cc.bzl", "HEADER_COPTS", "dunlin_groups")
+load(":cc.bzl", "HEADER_COPTS", "SIMULATION", "dunlin_groups")
 load(":precompiled_header.bzl", "precompiled_header")
 
 package(default_visibility = ["//visibility:public"])
@@ -60,7 +60,7 @@ COMMON_HEADERS = [
 
 precompiled_header(
     name = "common",
-    copts = HEADER_COPTS,
+    copts = HEADER_COPTS + SIMULATION,
     headers = COMMON_HEADERS,
 )
 

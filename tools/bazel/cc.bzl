@@ -1,13 +1,13 @@
 """The project's C++ rules, with the compiler options in one place.
 
 Most of the time for one source file goes to the headers of CAF, Protobuf and GoogleTest and to their templates. So each folder is
-one library, the sources of a target are compiled as one file, and third-party headers are precompiled. An optimized build goes
-further, and compiles the libraries of each group in groups.bzl as one file.
+one library, and the sources of a target are compiled as one file. An optimized build goes further, and compiles the libraries of
+each group in groups.bzl as one file. Other builds, and the tests, have many small files, so they precompile third-party headers.
 `--define=separate=FOLDER` compiles the files of that folder one by one, so that an edit recompiles only the edited file.
 `--define=separate=all` does so for every folder. Both turn off the groups and their options, so do not benchmark such a build.
 """
 
-load("@installed_libraries//:check.bzl", "COMPILER", "CPU")
+load("@installed_libraries//:check.bzl", "COMPILER")
 load(":groups.bzl", "GROUPS")
 
 # A later compiler's new warning should not stop a build.
@@ -30,26 +30,38 @@ COPTS = HEADER_COPTS + ["-Wall", "-Wextra"] + (["-Werror"] if COMPILER in _TESTE
 def _if_optimized(values, otherwise = []):
     return select({"//tools/bazel:optimized": values, "//conditions:default": otherwise})
 
-# GCC ignores a precompiled header if these options differ, which -O2 implies. They do not change the code of lower levels.
-_AS_PRECOMPILED = ["-munroll-only-small-loops", "-mvzeroupper"] if COMPILER.startswith("gcc") and CPU == "x86_64" else []
+# For the tests' libraries and simulations, which run the same code many times.
+SIMULATION = _if_optimized(["-O1"])
 
-# For code that is not on the path of a message: it compiles faster.
-COLD = _if_optimized(["-O1"] + _AS_PRECOMPILED)
+# For code that runs rarely, or mostly calls libraries.
+RARE = _if_optimized(["-Og"])
 
-# For code that serves operators, or mostly calls libraries: it compiles faster still.
-RARE = _if_optimized(["-Og"] + _AS_PRECOMPILED)
+# For the tests' own programs, which take longer to compile than to run.
+UNOPTIMIZED = _if_optimized(["-O0"])
 
+# Debian's Abseil lacks this header.
+_NOT_PRECOMPILED = ["-include", "cstdint"]
+
+# GCC either rejects a header that was precompiled at another level of optimization, or silently adopts that level and its parameters.
 def _precompiled(name):
     return ["-include", "$(GENDIR)/tools/bazel/%s.hpp" % name]
 
-def _join(name, sources, is_test = False):
+def _precompiled_unless_optimized(rule, copts, deps, **kwargs):
+    rule(
+        copts = COPTS + _if_optimized(_NOT_PRECOMPILED, _precompiled("common")) + copts,
+        deps = deps + _if_optimized([], ["//tools/bazel:common"]),
+        **kwargs
+    )
+
+def _join(name, sources, is_test = False, after = []):
     # The files of a library must not use a name twice. Those of a test may: each gets a namespace of its own.
     copy = """sed "s/^namespace {/namespace $$(basename $$f .cpp) {/" $$f""" if is_test else "cat $$f"
+    files = " ".join(["$(locations %s)" % source for source in sources])
     native.genrule(
         name = name + "_sources",
-        srcs = sources,
+        srcs = sources + after,
         outs = [name + ".all.cpp"],
-        cmd = """for f in $(SRCS); do echo "#line 1 \\"$$f\\""; %s; done >$@""" % copy,
+        cmd = """for f in %s; do echo "#line 1 \\"$$f\\""; %s; done >$@""" % (files, copy),
     )
 
 def _as_one(name, srcs, is_test = False):
@@ -71,13 +83,15 @@ def _full_label(label):
 
 _GROUP_OF = {_full_label(member): name for name, group in GROUPS.items() for member in group.members}
 
-def _library(copts, deps, precompiled = True, **kwargs):
-    native.cc_library(
-        copts = COPTS + (_precompiled("common") if precompiled else []) + copts,
-        deps = deps + (["//tools/bazel:common"] if precompiled else []),
-        linkstatic = True,  # otherwise `bazel build //...` also links a shared object, which nobody uses
-        **kwargs
-    )
+def _library(srcs, copts, deps, precompiled = True, **kwargs):
+    # Without `linkstatic`, `bazel build //...` also links a shared object, which nobody uses.
+    kwargs = dict(kwargs, srcs = srcs, linkstatic = True)
+    if not precompiled or srcs == []:
+        native.cc_library(copts = COPTS + _NOT_PRECOMPILED + copts, deps = deps, **kwargs)
+    elif kwargs.get("testonly"):
+        native.cc_library(copts = COPTS + _precompiled("common") + SIMULATION + copts, deps = deps + ["//tools/bazel:common"], **kwargs)
+    else:
+        _precompiled_unless_optimized(native.cc_library, copts, deps, **kwargs)
 
 def dunlin_library(name, srcs = [], hdrs = [], copts = [], deps = [], visibility = None, **kwargs):
     """A library. Where groups are in use, the name of a member stands for its whole group."""
@@ -101,17 +115,23 @@ def dunlin_library(name, srcs = [], hdrs = [], copts = [], deps = [], visibility
         visibility = visibility,
     )
 
+# In KiB and percent. With GCC's own values, it takes a tenth of the time. With these, a compiler stays below 2.5 GiB.
+_GARBAGE_COLLECTION = ["--param=ggc-min-heapsize=1100000", "--param=ggc-min-expand=40"]
+
 def dunlin_groups():
     """One library for each group."""
+    previous = []
     for name, group in GROUPS.items():
         members = [_full_label(member) for member in group.members]
-        _join(name, [member + "_files" for member in members])
+
+        # Bazel has no priorities, and starts what is ready first. So the groups' sources become ready in their order.
+        _join(name, [member + "_files" for member in members], after = previous)
+        previous = [name + ".all.cpp"]
         _library(
             name = name,
             srcs = [name + ".all.cpp"],
-            copts = group.copts + ["--param=ggc-min-heapsize=1200000"],  # KiB; garbage collection would take a tenth of the time
+            copts = group.copts + _GARBAGE_COLLECTION,
             deps = [member + "_headers" for member in members],
-            precompiled = group.precompiled,
             tags = ["manual"],
         )
 
@@ -122,7 +142,7 @@ def linked_first(groups):
     return select({"//tools/bazel:grouped": [group + ".lo" for group in groups], "//conditions:default": []})
 
 def dunlin_binary(name, copts = [], deps = [], **kwargs):
-    native.cc_binary(name = name, copts = COPTS + _precompiled("common") + copts, deps = deps + ["//tools/bazel:common"], **kwargs)
+    _precompiled_unless_optimized(native.cc_binary, copts, deps, name = name, **kwargs)
 
 def dunlin_program(name, **kwargs):
     """A program that is shipped. Packed relocations, which gold cannot write, keep it small."""
@@ -144,7 +164,7 @@ def dunlin_test(name, srcs = None, deps = [], copts = [], compute_bound = False,
     native.cc_test(
         name = name,
         srcs = _as_one(name, srcs or [name + ".cpp"], is_test = True),
-        copts = COPTS + _precompiled(header) + (COLD if compute_bound else ["-O0"]) + copts,
+        copts = COPTS + _precompiled(header) + (SIMULATION if compute_bound else ["-O0"]) + copts,
         deps = deps + ["//third_party:gtest_main", "//tools/bazel:" + header],
         **kwargs
     )
@@ -157,11 +177,11 @@ def dunlin_fuzz(name, runs = 100000, srcs = None, deps = [], copts = [], **kwarg
     The ordinary compiler has no libFuzzer. So the program gets the main() of driver.cpp, which changes the inputs of the
     corpus at random. With --config=fuzz (clang) libFuzzer brings main() and looks for inputs that reach new code.
     """
-    native.cc_binary(
+    dunlin_binary(
         name = name,
         srcs = srcs or [name + ".cpp"],
-        copts = COPTS + _precompiled("common") + COLD + copts,
-        deps = deps + ["//tests/fuzz:driver", "//tools/bazel:common"],
+        copts = UNOPTIMIZED + copts,
+        deps = deps + ["//tests/fuzz:driver"],
         testonly = True,
         **kwargs
     )

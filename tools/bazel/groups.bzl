@@ -7,15 +7,17 @@ group depends on another through a library outside the group, Bazel reports a cy
 # The path of a message. In a large file GCC stops inlining too early, which costs 8 % more instructions per message.
 _HOT = ["--param=inline-unit-growth=200"]
 
-# Off the path of a message: the image has a size limit. Without line tables, profiles show only the names of these functions.
-_SMALL = ["-Os", "-g0"]
+# Off the path of a message: the image has a size limit.
+_SMALL = ["-Os"]
 
 def _group(members, copts = []):
-    # With a precompiled header, GCC silently ignores optimization parameters.
-    return struct(members = members, copts = copts, precompiled = copts != _HOT)
+    return struct(members = members, copts = copts)
 
+# Those that take longest come first, so that no core is idle at the end.
 GROUPS = {
-    "protocol": _group(["//base", "//broker/mqtt", "//broker/core"], _HOT),
+    "sessions": _group(["//broker/routing", "//broker/session", "//broker/modes/disk/session"], _HOT),
+    "transports": _group(["//broker/peers", "//broker/modes/postgresql/inbox", "//broker/product/amqp"]),
+    "api": _group(["//console:pages", "//broker/api/http", "//broker/api", "//broker/product", "//proto:api"], _SMALL),
     "foundation": _group([
         "//runtime",
         "//net",
@@ -43,12 +45,7 @@ GROUPS = {
         "//broker/commands",
         "//proto:command",
     ]),
-    "rocketmq": _group(["//rules/rocketmq", "//rules/remoting", "//proto:rocketmq"], ["-g0"]),
-    "configuration": _group(["//broker/access/catalog", "//broker/operate/metrics", "//broker/config/settings", "//broker/config", "//broker/operate", "//broker/operate/history", "//proto:catalog"], _SMALL),
-    "sessions": _group(["//broker/routing", "//broker/session", "//broker/modes/disk/session"], _HOT),
-    "transports": _group(["//broker/peers", "//broker/modes/postgresql/inbox", "//broker/product/amqp"]),
-    "api": _group(["//console:pages", "//broker/api/http", "//broker/api", "//broker/product", "//proto:api"], _SMALL),
-    "program": _group([
+    "node": _group([
         "//broker/modes/takeover:protocol",
         "//broker/modes/takeover",
         "//broker/modes/postgresql/spool",
@@ -56,6 +53,9 @@ GROUPS = {
         "//broker/modes/postgresql/admin",
         "//broker/session/dry_run",
         "//broker/node",
-        "//broker/cli",
     ], _SMALL),
+    "cli": _group(["//broker/cli"], _SMALL),
+    "rocketmq": _group(["//rules/rocketmq", "//rules/remoting", "//proto:rocketmq"]),
+    "configuration": _group(["//broker/access/catalog", "//broker/operate/metrics", "//broker/config/settings", "//broker/config", "//broker/operate", "//broker/operate/history", "//proto:catalog"], _SMALL),
+    "protocol": _group(["//base", "//broker/mqtt", "//broker/core"], _HOT),
 }

@@ -1,4 +1,4 @@
-load("//tools/bazel:cc.bzl", "COLD", "dunlin_library", "dunlin_test")
+load("//tools/bazel:cc.bzl", "dunlin_library", "dunlin_test")
 
 package(default_visibility = ["//visibility:private"])
 
@@ -24,7 +24,6 @@ dunlin_library(
         "scene.hpp",
         "services.hpp",
     ],
-    copts = COLD,
     deps = [
         "//rules",
         "//tests/fakes:fake_spool",

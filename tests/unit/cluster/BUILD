@@ -28,5 +28,6 @@ dunlin_test(
     name = "membership_sim_test",
     size = "medium",
     compute_bound = True,
+    tags = ["simulation"],
     deps = [":simulated_nodes"],
 )

@@ -1,4 +1,4 @@
-load("//tools/bazel:cc.bzl", "dunlin_library", "dunlin_test")
+load("//tools/bazel:cc.bzl", "UNOPTIMIZED", "dunlin_library", "dunlin_test")
 
 package(default_visibility = ["//tests:__subpackages__"])
 
@@ -9,6 +9,7 @@ dunlin_library(
     testonly = True,
     srcs = ["allocations.cpp"],
     hdrs = ["allocations.hpp"],
+    precompiled = False,
 )
 
 dunlin_library(
@@ -22,6 +23,8 @@ dunlin_library(
     testonly = True,
     srcs = ["samples.cpp"],
     hdrs = ["samples.hpp"],
+    copts = UNOPTIMIZED,
+    precompiled = False,
     deps = [
         "//broker/mqtt",
     ],

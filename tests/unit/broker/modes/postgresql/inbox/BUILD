@@ -1,4 +1,4 @@
-load("//tools/bazel:cc.bzl", "dunlin_binary", "dunlin_test")
+load("//tools/bazel:cc.bzl", "UNOPTIMIZED", "dunlin_binary", "dunlin_test")
 
 package(default_visibility = ["//visibility:private"])
 
@@ -20,6 +20,7 @@ dunlin_binary(
         "contract.cpp",
         "random_caller.hpp",
     ],
+    copts = UNOPTIMIZED,
     deps = [
         "//base",
         "//broker/modes/postgresql/inbox",
