@@ -78,7 +78,7 @@ compile_ahead() { # targets...
   fitting=$(awk '/^MemTotal/ { print int($2 / 4e6) - 1 }' /proc/meminfo) # 4 GB for each compiler, and for the servers
   ((cores > 0 && fitting > 0)) || return 0
   set -m
-  run_bazel build --jobs=$((cores < fitting ? cores : fitting)) -- "$@" >"$STAGE_LOGS/compile-ahead.log" 2>&1 </dev/null &
+  run_bazel build --build_tests_only --jobs=$((cores < fitting ? cores : fitting)) -- "$@" >"$STAGE_LOGS/compile-ahead.log" 2>&1 </dev/null &
   compiler=$!
   set +m
 }

@@ -22,6 +22,7 @@
 #   damage       every file of a stopped and of a killed node flipped, truncated and deleted in turn, then three starts
 #   rocketmq     RocketMQ and the node killed under load, down for 30 s
 #   rocketmq-5.4 the parts main-job and backends with RocketMQ 5.4.0, which Compose and the chart use
+#   rocketmq-failover  RocketMQ's master fails under a controller, while its slave is behind
 #   queue        the queue of RocketMQ, whose processes are killed one by one
 #   connectors   the backend of each connector, and the node, killed under load and down for 30 s
 #   kubernetes   installs, changes and loads Dunlin on a real Kubernetes; its first build takes 13 minutes of CPU time
@@ -43,7 +44,7 @@
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
 . tools/lib.sh
-all=(no-database combinations fuzz-asan seeds latency separate newest model node cluster history unsettled admission contract commands fleet membership faults crash damage rocketmq rocketmq-5.4 queue connectors kubernetes patroni isolation overload soak churn debian12 debian13 debian-testing released keycloak bazel7 bazel8 fuzz)
+all=(no-database combinations fuzz-asan seeds latency separate newest model node cluster history unsettled admission contract commands fleet membership faults crash damage rocketmq rocketmq-5.4 rocketmq-failover queue connectors kubernetes patroni isolation overload soak churn debian12 debian13 debian-testing released keycloak bazel7 bazel8 fuzz)
 [ $# -gt 0 ] || set -- "${all[@]}"
 for name in "$@"; do
   [[ $name != *" "* && " ${all[*]} " = *" $name "* ]] || { sed -n '2,/^set /s/^# //p' "$0"; exit 2; }
@@ -139,6 +140,7 @@ long_round() { # name
     damage) DUNLIN_BIN=$bin/../broker/dunlin DAMAGE_EVERY_FILE=1 "$(tests/e2e/venv.sh)" -m pytest tests/crash/test_damage.py -q ;;
     rocketmq) tests/e2e/faults_30s.sh ;;
     rocketmq-5.4) RMQ_VERSION=5.4.0 ./test.sh main-job backends ;;
+    rocketmq-failover) availability test_rocketmq_failover.py ;;
     queue) tests/e2e/rocketmq_queue.sh ;;
     connectors) DUNLIN_BIN=$bin/../broker/dunlin E2E_STRICT=1 E2E_OUTAGE_SECONDS=30 "$(tests/e2e/venv.sh)" -m pytest tests/e2e/rules/test_connectors_contract.py -q ;;
     kubernetes) tests/k8s/run.sh ;;
@@ -160,7 +162,9 @@ long_round() { # name
 trap 'end_stage; exit 130' HUP INT TERM
 export E2E_SEED=${E2E_SEED:-$((RANDOM * 32768 + RANDOM))}
 say "E2E_SEED=$E2E_SEED"
-tools/setup.sh build test </dev/null || fail "set-up"
+groups=(build e2e servers dev)
+case " $* " in *" newest "* | *" released "* | *" seeds "*) groups+=(clients) ;; esac
+tools/setup.sh "${groups[@]}" </dev/null || fail "set-up"
 stage build 3600 run_bazel build //broker:dunlin //load:dunlin-load //tests/{model:model_test,sim:random_sim_test,sim:random_history_sim_test,sim:unsettled_sim_test,sim/admission:matrix_test,history:check,unsettled:drive,unit/broker/modes/postgresql/inbox:contract,unit/broker/commands:random_transitions,unit/cluster:membership_sim_test} ||
   fail "the build"
 bin=$(bazel_info bazel-bin)/tests

@@ -24,7 +24,8 @@ declare -A PACKAGES=( # groups of tools/setup.sh, besides build and e2e
 # What the end-to-end tests of the second tier run.
 PROGRAMS=(//broker:dunlin //load:dunlin-load
   //tests/{history:check,unsettled:drive,unit/broker/modes/postgresql/inbox:contract,unit/broker/commands:random_transitions})
-UNIT_TESTS=(//tests/... -//tests/{bench,fuzz,unit/load}/...)
+SIMULATIONS=(//tests/{history,model,sim}/... //tests/unit/{broker/modes/takeover:move_test,cluster:membership_sim_test})
+UNIT_TESTS=(//tests/... -//tests/{bench,fuzz,unit/load}/... "${SIMULATIONS[@]/#/-}")
 NO_DATABASE_SIMULATIONS='RandomHistory.Memory*:RandomHistory.DiskNoFaults:RandomHistory.DiskOneFault:RandomHistory.DiskOverlapping'
 MQTT_FILES=(tests/e2e/mqtt/test_{conformance_*,basic,mqtt5,session,routing,topics}.py)
 
@@ -44,6 +45,7 @@ fetch_for() { # part: its packages of Python, Node, Go, Rust and Java
   [[ ${PACKAGES[$1]-} != *servers* ]] || tests/e2e/collector.sh || return
   case $1 in
     main-job) fetch_rocketmq ;;
+    lint) tools/linters/install.sh ;;
     clients)
       tools/site.sh --version && tests/e2e/clients/fetch.sh && tests/e2e/clients/generated/fetch.sh &&
         tests/e2e/java/run.sh --fetch && fetch_kubernetes_programs
@@ -77,6 +79,7 @@ run_java_tests() {
   local later=()
   build_programs
   if selected unit; then later+=("${UNIT_TESTS[@]}"); fi
+  if selected simulations; then later+=("${SIMULATIONS[@]}"); fi
   if selected load; then later+=(//tests/{bench,unit/load}/...); fi
   if selected fuzz; then later+=(//tests/fuzz/...); fi
   ((${#later[@]} == 0)) || compile_ahead "${later[@]}"
@@ -108,7 +111,7 @@ run_part() { # part
   case $1 in
     unit)
       build_programs # the node's files take the longest, so they go first
-      bazel_test unit --config=short --build_tests_only --test_tag_filters=-no-database -- "${UNIT_TESTS[@]}"
+      bazel_test unit --build_tests_only -- "${UNIT_TESTS[@]}"
       ;;
     mqtt)
       build_programs
@@ -120,14 +123,12 @@ run_part() { # part
       bazel_test scripts -- //... -//tests/... # also builds the generated headers, for clang-tidy
       finish_downloads
       check unassigned-files tests/check_parts.py
-      if [ "$release" = 12 ]; then
-        check linters tools/lint.py
-      else
-        say "Skipped: the linters and the format check, whose findings are those of Debian 12's versions."
-      fi
+      check linters tools/lint.py
+      check linters-selftest tools/linters/selftest.py
       ;;
     simulations)
-      bazel_test simulations --test_arg="--gtest_filter=-$NO_DATABASE_SIMULATIONS" \
+      bazel_test simulations --config=short --build_tests_only --test_tag_filters=-no-database "${SIMULATIONS[@]}"
+      bazel_test all-seeds --test_arg="--gtest_filter=-$NO_DATABASE_SIMULATIONS" \
         //tests/model/... //tests/sim:{random_history,unsettled}_sim_test //tests/sim/admission:matrix_test
       ;;
     load) bazel_test load //tests/{bench,unit/load}/... ;;

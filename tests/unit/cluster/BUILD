@@ -28,6 +28,5 @@ dunlin_test(
     name = "membership_sim_test",
     size = "medium",
     compute_bound = True,
-    tags = ["simulation"],
     deps = [":simulated_nodes"],
 )

@@ -14,7 +14,6 @@ dunlin_test(
     name = "move_test",
     size = "small",
     compute_bound = True,
-    tags = ["simulation"],
     deps = [
         "//broker/modes/takeover:protocol",
         "//tests/fakes:random",
