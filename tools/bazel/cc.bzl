@@ -56,12 +56,11 @@ def _precompiled_unless_optimized(rule, copts, deps, **kwargs):
 def _join(name, sources, is_test = False, after = []):
     # The files of a library must not use a name twice. Those of a test may: each gets a namespace of its own.
     copy = """sed "s/^namespace {/namespace $$(basename $$f .cpp) {/" $$f""" if is_test else "cat $$f"
-    files = " ".join(["$(locations %s)" % source for source in sources])
     native.genrule(
         name = name + "_sources",
         srcs = sources + after,
         outs = [name + ".all.cpp"],
-        cmd = """for f in %s; do echo "#line 1 \\"$$f\\""; %s; done >$@""" % (files, copy),
+        cmd = """for f in $(SRCS); do [[ $$f != *.all.cpp ]] || continue; echo "#line 1 \\"$$f\\""; %s; done >$@""" % copy,
     )
 
 def _as_one(name, srcs, is_test = False):
