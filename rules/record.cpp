@@ -23,8 +23,8 @@ static_assert(sizeof(header) == 24 && std::endian::native == std::endian::little
 constexpr uint8_t version_1 = 1;
 constexpr uint8_t qos_mask = 3, has_expiry = 4, has_content_type = 8, has_properties = 16;
 constexpr uint8_t is_retained = 32, has_response_topic = 64, has_correlation_data = 128;
-// Release 0.4 takes a record with a further field for damaged, so the user name is stored as a last
-// user property. No client can set that key, because MQTT forbids U+0000 [MQTT-1.5.4-2].
+// The user name is stored as a last user property. No client can set that key, because MQTT forbids
+// U+0000 [MQTT-1.5.4-2].
 constexpr std::string_view user_name_key{"\0userName", 9};
 
 uint32_t property_count(const device_message& m) {

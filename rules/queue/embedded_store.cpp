@@ -318,7 +318,6 @@ embedded_store::group_state& embedded_store::group_of(const std::string& topic, 
   return g;
 }
 
-// Version 0.2 reads only the number: for it, a group that is away has just been used.
 void embedded_store::save(const std::string& topic, const std::string& group,
                           const group_state& g) {
   batch_.Put(db_.family(groups_family), group_key(topic, group),

@@ -32,7 +32,7 @@ listeners:
   - {name: backends, transport: amqp, address: "127.0.0.1:$((PORT + 1))"}
 http: {address: "127.0.0.1:$((PORT + 2))"}
 access: {anonymous: true}
-product: {keys: [{id: KEY, secret: SECRET}], topics: [home]}
+product: {keys: [{id: KEY, secret: of-the-bench}], topics: [home]}
 rules: [{id: home, type: outbound, topic: home, queue: home}]
 C
 "$DUNLIN_BIN" serve --config "$TMP/dunlin.yaml" >"$TMP/dunlin.log" 2>&1 &
@@ -69,7 +69,7 @@ P
 }
 rate() { "$HERE/../e2e/java/run.sh" AmqpRate --count "$COUNT" "$@"; }
 key=$(printf '0:any:KEY' | base64)
-password=$(printf 1700000000000 | openssl dgst -sha1 -hmac SECRET -binary | base64)
+password=$(printf 1700000000000 | openssl dgst -sha1 -hmac of-the-bench -binary | base64)
 for _ in $(seq "$ROUNDS"); do
   fill
   rate --port $((PORT + 1)) --vhost MQTT --user "$key" --password "$password" --sign-key 1700000000000 --queue home >>"$TMP/dunlin.rates"

@@ -34,7 +34,7 @@ namespace {
 constexpr std::chrono::milliseconds retry_interval{500};
 constexpr const char* stamp_key = "stamp";
 constexpr std::string_view sum_prefix = "sum/";
-// The checksum of the items that the index describes. Release 0.8 changes items without the index.
+// The checksum of the items that the index describes. Release 0.8 stored items without the index.
 constexpr const char* indexed_key = "summary";
 
 enum family : size_t { numbers, items, removals };

@@ -44,7 +44,7 @@ std::string describe_listing(const Item& listing) {
 }
 
 absl::StatusOr<std::string> find_former_user(const store& items, const std::string& name) {
-  // Version 0.8 adds a user without forgetting the former one of access.users.
+  // A catalog that version 0.8 wrote can have both a user and a former one of access.users.
   const auto present = has_present_user(items, name);
   if (!present.ok()) return present.status();
   const auto listing = find_listing(items, name);

@@ -520,14 +520,14 @@ def test_package_sh_explains_itself(tmp_path):
 
 def test_the_checklist_for_production(machine, tmp_path):
     """The configuration and commands of docs/start/production.md, with the packaged service."""
-    page = (ROOT / "docs/start/production.md").read_text()
+    page = re.sub(r"\bPASSWORD\b", "pw", (ROOT / "docs/start/production.md").read_text())
     install(machine)
     authority = Authority(tmp_path)
     pair, folder = authority.server(), machine.root / "etc/dunlin"
     (folder / "tls").mkdir()
     shutil.copy(pair.certificate, folder / "tls/fullchain.pem")
     shutil.copy(pair.key, folder / "tls/privkey.pem")
-    shown = re.search(r"```yaml\n(.*?)```", page, re.S)[1].replace("...", "PASSWORD")
+    shown = re.search(r"```yaml\n(.*?)```", page, re.S)[1].replace("...", "pw")
     (folder / "dunlin.yaml").write_text(shown)
 
     def says(command):
@@ -549,7 +549,7 @@ def test_the_checklist_for_production(machine, tmp_path):
     publish = re.search("^mosquitto_pub .*", page, re.M)[0].replace("mqtt.example.org", "localhost")
     publish = publish.replace("--capath /etc/ssl/certs", f"--cafile {authority.certificate}")
     assert client(f"{publish} --disable-clean-session") == ""
-    assert "not authorised" in client(publish.replace("-u lamp1 -P PASSWORD", ""))
+    assert "not authorised" in client(publish.replace("-u lamp1 -P pw", ""))
     load = re.search("^(.* dunlin-load .*) 60$", page, re.M)[1]
     shutil.copy(authority.certificate, machine.root / "ca.pem")
     (machine.root / "etc/hosts").write_text("127.0.0.1 localhost\n")

@@ -88,11 +88,12 @@ def test_the_manual_creates_a_database_and_its_logins_without_a_superuser(
                    GRANT pg_read_all_stats TO master WITH ADMIN OPTION""")
     create, login = re.findall(r"```sql\n(CREATE ROLE.*?)```", MANUAL.read_text(), re.S)
     script = server.folder / "create.sql"
-    script.write_text(create + login + login.replace("blue", "green"))
+    commands = create + login + login.replace("blue", "green")
+    script.write_text(commands.replace("'PASSWORD'", "'pw'"))
     server.script("sql", "-U", "master", "-d", "postgres", "-f", script)
 
     def start(user):
-        url = f"postgresql://{user}:PASSWORD@127.0.0.1:{server.primary}/dunlin"
+        url = f"postgresql://{user}:pw@127.0.0.1:{server.primary}/dunlin"
         return make_node({"store": {"sessions": "postgresql", "postgresql": {"url": url}}})
 
     blue = start("blue")
