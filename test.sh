@@ -10,7 +10,7 @@
 # Name parts to run only those; docs/internals/testing.md describes them.
 #   first tier    unit mqtt main-job
 #   second tier   simulations lint load features clients packaging faults backends fuzz
-#   long tests    no-database combinations fuzz-asan
+#   long tests    no-database combinations more-backends fuzz-asan
 #   sanitizers    unit node postgresql
 # TEST_WORKERS end-to-end tests run at once (default: three more than there are cores, at most 8).
 # The last line is "N passed, N failed"; the exit code is 1 when anything failed. Reports and logs: .run/logs.
@@ -57,8 +57,9 @@ finish() { # [why it ends early]
   kill_marked "$mark" # an interrupted pool does not wait for its workers to stop their servers
   [ -z "$downloads" ] || kill -TERM -- "-$downloads" 2>/dev/null
   stop_compiling
-  slowest_stages 10
   python3 tools/slowest_tests.py "${reports[@]}"
+  printf '%s\n' "${STAGE_TIMES[@]}" >"$STAGE_LOGS/stages.txt"
+  STAGE_LOGS=$STAGE_LOGS python3 tools/durations.py
   say "All of it took $(elapsed $SECONDS) (CPU time $(elapsed $(($(cpu_seconds) - cpu_at_start))))."
   local summary result
   summary=$(python3 tools/count_tests.py "${reports[@]}" "$@")

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Long rounds of what ./test.sh --all tests in a short form: ./test.sh --long [NAME...]
-#   no-database  the faults and random simulations of the cluster without a database
-#   combinations the combinations of backend and deployment, and the procedures of the manual, that --all leaves out; real Node-RED
+#   no-database  the end-to-end tests and random simulations of the cluster without a database
+#   combinations each variant in its other deployment; the rest of the console, packages, clients, examples, procedures and dunlin-load
+#   more-backends  the rest of the tests with a real RocketMQ or Kafka, and a hundredth of the fleet rehearsal
 #   fuzz-asan    every fuzzer for a fixed number of inputs, and the codec's tests, with sanitizers
 #   seeds        the unit tests and the random end-to-end tests, with a new seed
 #   latency      the latency percentiles of other clients during attacks and node failures; needs an idle machine
@@ -21,7 +22,7 @@
 #   crash        a node with its sessions on the disk, killed 200 times under load
 #   damage       every file of a stopped and of a killed node flipped, truncated and deleted in turn, then three starts
 #   rocketmq     RocketMQ and the node killed under load, down for 30 s
-#   rocketmq-5.4 the parts main-job and backends with RocketMQ 5.4.0, which Compose and the chart use
+#   rocketmq-5.4 the parts main-job, backends and more-backends with RocketMQ 5.4.0
 #   rocketmq-failover  RocketMQ's master fails under a controller, while its slave is behind
 #   queue        the queue of RocketMQ, whose processes are killed one by one
 #   connectors   the backend of each connector, and the node, killed under load and down for 30 s
@@ -39,12 +40,13 @@
 #   keycloak     logins with the tokens of a real Keycloak
 #   bazel7       the build, the unit tests and tools/compile_commands.py with Bazel 7; needs micromamba
 #   bazel8       the same with Bazel 8
+#   bazel9       the same with Bazel 9
 #   fuzz         every fuzzer for 10 minutes
 # Without a name, all of them: about ten hours on two cores. The last line is "N passed, N failed"; logs are in .run/logs.
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
 . tools/lib.sh
-all=(no-database combinations fuzz-asan seeds latency separate newest model node cluster history unsettled admission contract commands fleet membership faults crash damage rocketmq rocketmq-5.4 rocketmq-failover queue connectors kubernetes patroni isolation overload soak churn debian12 debian13 debian-testing released keycloak bazel7 bazel8 fuzz)
+all=(no-database combinations more-backends fuzz-asan seeds latency separate newest model node cluster history unsettled admission contract commands fleet membership faults crash damage rocketmq rocketmq-5.4 rocketmq-failover queue connectors kubernetes patroni isolation overload soak churn debian12 debian13 debian-testing released keycloak bazel7 bazel8 bazel9 fuzz)
 [ $# -gt 0 ] || set -- "${all[@]}"
 for name in "$@"; do
   [[ $name != *" "* && " ${all[*]} " = *" $name "* ]] || { sed -n '2,/^set /s/^# //p' "$0"; exit 2; }
@@ -84,15 +86,15 @@ bazel7() {
   [ -x "$home/bin/bazel" ] || micromamba create -y -p "$home" -c conda-forge bazel=7.7.1 || return
   test_with_bazel "$home" ""
 }
-bazel8() {
-  local home=$DUNLIN_CACHE/bazel-8.7.0 package
+bazel_with_config() { # version
+  local home=$DUNLIN_CACHE/bazel-$1 package
   if [ ! -x "$home/bin/bazel" ]; then # by its file, which leaves out the tools for building Java
     micromamba create -y -p "$home" -c conda-forge libgrpc=1.78 libprotobuf=6.33.5 openjdk=21 &&
-      package=$(micromamba search --json -c conda-forge bazel=8.7.0 |
+      package=$(micromamba search --json -c conda-forge "bazel=$1" |
         python3 -c 'import json, sys; print(json.load(sys.stdin)["result"]["pkgs"][0]["url"])') &&
       micromamba install -y -p "$home" "$package" || return
   fi
-  test_with_bazel "$home" "common --config=bazel8"
+  test_with_bazel "$home" "common --config=bazel${1%%.*}"
 }
 test_with_bazel() { # conda environment, line for a bazelrc file
   local home=$1
@@ -139,7 +141,7 @@ long_round() { # name
     crash) DUNLIN_BIN=$bin/../broker/dunlin CRASH_ROUNDS=200 "$(tests/e2e/venv.sh)" -m pytest tests/crash -q -k acknowledged ;;
     damage) DUNLIN_BIN=$bin/../broker/dunlin DAMAGE_EVERY_FILE=1 "$(tests/e2e/venv.sh)" -m pytest tests/crash/test_damage.py -q ;;
     rocketmq) tests/e2e/faults_30s.sh ;;
-    rocketmq-5.4) RMQ_VERSION=5.4.0 ./test.sh main-job backends ;;
+    rocketmq-5.4) RMQ_VERSION=5.4.0 ./test.sh main-job backends more-backends ;;
     rocketmq-failover) availability test_rocketmq_failover.py ;;
     queue) tests/e2e/rocketmq_queue.sh ;;
     connectors) DUNLIN_BIN=$bin/../broker/dunlin E2E_STRICT=1 E2E_OUTAGE_SECONDS=30 "$(tests/e2e/venv.sh)" -m pytest tests/e2e/rules/test_connectors_contract.py -q ;;
@@ -152,9 +154,11 @@ long_round() { # name
     debian12 | debian13) tests/fresh_system.sh "${1#debian}" ;;
     debian-testing) tests/fresh_system.sh testing ;;
     released) released ;;
-    no-database | combinations | fuzz-asan) ./test.sh "$1" ;;
+    no-database | combinations | more-backends | fuzz-asan) ./test.sh "$1" ;;
     keycloak) tests/keycloak/run.sh "$bin/../broker/dunlin" ;;
-    bazel7 | bazel8) $1 ;;
+    bazel7) bazel7 ;;
+    bazel8) bazel_with_config 8.7.0 ;;
+    bazel9) bazel_with_config 9.0.0 ;;
     fuzz) tests/fuzz/long.sh 600 ;;
   esac
 }

@@ -4,7 +4,7 @@
 
 FIRST_TIER=(unit mqtt main-job)
 SECOND_TIER=(simulations lint load features clients packaging faults backends fuzz)
-LONG_PARTS=(no-database combinations fuzz-asan) # ./test.sh --long runs them
+LONG_PARTS=(no-database combinations more-backends fuzz-asan) # ./test.sh --long runs them
 # The tests with Java servers come early: they mostly wait, so the later parts compile meanwhile.
 ORDER=(mqtt main-job backends unit simulations lint load fuzz features clients packaging faults "${LONG_PARTS[@]}")
 POOLED=(features clients packaging faults) # those that are selected share one pool of workers
@@ -17,8 +17,9 @@ declare -A PACKAGES=( # groups of tools/setup.sh, besides build and e2e
   [packaging]="servers package"
   [faults]="servers"
   [backends]="servers"
-  [no-database]="servers"
-  [combinations]="servers clients"
+  [no-database]="servers clients"
+  [combinations]="servers clients package"
+  [more-backends]="servers clients"
   [fuzz-asan]="sanitize"
 )
 # What the end-to-end tests of the second tier run.
@@ -50,8 +51,9 @@ fetch_for() { # part: its packages of Python, Node, Go, Rust and Java
       tools/site.sh --version && tests/e2e/clients/fetch.sh && tests/e2e/clients/generated/fetch.sh &&
         tests/e2e/java/run.sh --fetch && fetch_kubernetes_programs
       ;;
-    packaging) fetch_kubernetes_programs && fetch_old_glibc && { [ "$EUID $release" != "0 12" ] || tests/e2e/debian.sh; } ;;
-    backends | no-database | combinations) (. tools/kafka/env.sh && kafka_fetch) && fetch_rocketmq && { ((quick)) || tools/rocketmq4/fetch.sh; } ;;
+    packaging) fetch_kubernetes_programs ;;
+    combinations) fetch_for clients && fetch_old_glibc && { [ "$EUID $release" != "0 12" ] || tests/e2e/debian.sh; } ;;
+    backends | no-database | more-backends) (. tools/kafka/env.sh && kafka_fetch) && fetch_rocketmq && { ((quick)) || tools/rocketmq4/fetch.sh; } ;;
     node) fetch_for clients && fetch_for backends ;; # of the sanitizers
   esac
 }
@@ -65,10 +67,10 @@ mqtt_on_postgresql() { # part, options of pytest...
 # One build for all selected parts, because Bazel may be busy with compile_ahead later.
 build_programs() {
   local part targets=(//broker:dunlin)
-  for part in "${POOLED[@]}" backends no-database combinations; do
+  for part in "${POOLED[@]}" backends no-database combinations more-backends; do
     if selected "$part"; then targets=("${PROGRAMS[@]}"); fi
   done
-  if selected backends || selected combinations; then targets+=(//tests/e2e:rocketmq_queue_e2e); fi
+  if selected backends || selected more-backends; then targets+=(//tests/e2e:rocketmq_queue_e2e); fi
   build programs "${targets[@]}"
 }
 
@@ -145,10 +147,17 @@ run_part() { # part
     no-database)
       bazel_test simulations-on-disks --build_tests_only --test_tag_filters=no-database //tests/sim/...
       bazel_test simulations-no-database --test_arg="--gtest_filter=$NO_DATABASE_SIMULATIONS" //tests/sim:random_history_sim_test
-      ;&
-    combinations)
       build_programs
-      end_to_end "$1" "part(name='$1')" tests/crash tests/e2e
+      end_to_end "$1" "part(name='$1') and not alone" -n "$workers" tests/crash tests/e2e
+      end_to_end "$1-alone" "part(name='$1') and alone" tests/e2e
+      ;;
+    combinations) # kit/samples.py gives it no test that is marked alone
+      build_programs
+      end_to_end "$1" "part(name='$1')" -n "$workers" tests/crash tests/e2e
+      ;;
+    more-backends)
+      build_programs
+      end_to_end "$1" "part(name='$1')" tests/e2e
       ;;
     fuzz-asan) # bazel-bin keeps pointing to the optimized build
       bazel_test fuzz-asan "${sanitizer_options[@]}" --nobuild_tests_only --symlink_prefix=/ //tests/unit/broker/mqtt/... //tests/fuzz/...

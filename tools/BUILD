@@ -20,6 +20,13 @@ sh_test(
 ) for module in ["function_lengths", "slowest_tests"]]
 
 sh_test(
+    name = "durations_test",
+    size = "small",
+    srcs = ["durations_selftest.py"],
+    data = ["durations.py", "slowest_tests.py"],
+)
+
+sh_test(
     name = "class_files_test",
     size = "small",
     srcs = ["class_files_selftest.py"],

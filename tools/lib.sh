@@ -120,15 +120,6 @@ stage() { # name, limit in seconds, command...
   return "$rc"
 }
 
-slowest_stages() { # count
-  local seconds cpu name
-  ((${#STAGE_TIMES[@]})) || return 0
-  say "Slowest stages:"
-  printf '%s\n' "${STAGE_TIMES[@]}" | sort -rn | head -n "$1" | while read -r seconds cpu name; do
-    printf '%8s  %s (CPU time %s)\n' "$(elapsed "$seconds")" "$name" "$(elapsed "$cpu")"
-  done
-}
-
 # Ends the command that stage runs now, with all its children. Call it from a trap.
 end_stage() {
   [ -n "$STAGE_PID" ] || return 0

@@ -14,7 +14,6 @@
 #     clients   the toolchains of the client libraries, and a browser
 #   patroni     etcd and PostgreSQL, for the test of automatic failover
 #   fuzz        Clang with its fuzzing runtime
-#   released    Debian's compiler, which builds the last release
 #   package     what makes and tests the image and the packages
 #   container   the port relay of ./run.sh --container
 #   kubernetes  what a Kubernetes needs that runs on this machine (tests/k8s)
@@ -76,7 +75,6 @@ requirements_of() {
       servers) printf '%s\n' "${SERVERS[@]}" ;;
       clients) printf '%s\n' "${CLIENTS[@]}" ;;
       container) echo socat ;;
-      released) echo g++ ;;
       package) printf '%s\n' "${PACKAGE[@]}" ;;
       kubernetes) printf '%s\n' "${KUBERNETES[@]}" ;;
       *) fail "unknown group '$group' (the top of tools/setup.sh lists the groups)" ;;

@@ -43,7 +43,7 @@ jobs:
           - {name: address-sanitizer, command: ./test.sh --sanitize}
           - {name: thread-sanitizer, command: ./test.sh --sanitize-threads}
           - {name: new-seeds, command: ./test.sh --long seeds model node history unsettled admission contract}
-          - {name: long-parts, command: ./test.sh --long no-database combinations fuzz-asan}
+          - {name: long-parts, command: ./test.sh --long no-database combinations more-backends fuzz-asan}
           - {name: latency, command: ./test.sh --long latency}
           - {name: separate-files, command: ./test.sh --long separate && tools/setup.sh lint && tools/lint.py --afresh}
           - {name: newest-postgresql, command: ./test.sh --long newest}
@@ -66,7 +66,9 @@ jobs:
     uses: ./.github/workflows/script.yml
     with:
       name: packages
-      command: tools/package.sh packages && tools/image.sh --to packages/dunlin-image.tar
+      command: >-
+        echo 'build --config=lines' >>user.bazelrc &&
+        tools/package.sh packages && tools/image.sh --to packages/dunlin-image.tar
 
   # The release does not wait for arm64, whose files are added to the draft if they pass.
   packages-arm64:
@@ -77,6 +79,7 @@ jobs:
       name: packages-arm64
       runner: ubuntu-24.04-arm
       command: >-
+        echo 'build --config=lines' >>user.bazelrc &&
         ./test.sh unit mqtt && tools/package.sh packages &&
         tools/image.sh --to packages/dunlin-image-arm64.tar
 

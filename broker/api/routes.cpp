@@ -37,6 +37,8 @@ Index make_index(const std::vector<route>& all, const provider& p, const catalog
   if (p.cluster) index.add_features("cluster");
   if (p.commands) index.add_features("commands");
   if (p.queue) index.add_features("embedded_queue");
+  index.add_features("rule_when_blocked");
+  index.add_features("rule_conditions");
   index.add_features("device_roles");  // without it, a node of 0.9 refuses to store such a role
   if (calls.has_external_grants()) index.add_features(external_grants_feature.name);
 

@@ -66,7 +66,7 @@ KINDS = (
         "more-backends",
         also=has_java_server,
         sample="""
-            main_job::  tutorial::
+            main_job::  tutorial::  rehearsal::a_node_that_drops
             connectors_contract::*[disk-kafka]  connectors_contract::*[postgresql-rocketmq4]
             connectors_contract::the_backend_is_killed
             connectors_kafka::records_in_both_directions
