@@ -77,6 +77,7 @@ void registry_side::end_elsewhere(const std::string& client_id, move& m) {
   Transfer t;
   t.set_clean_start(true);
   for (node n : m.asked) effects_.send(n, make_step(client_id, Transfer::TAKE, t));
+  ask_fences(client_id, m, m.asked);
 }
 
 void registry_side::ask(const std::string& client_id, move& m, node who) {
@@ -178,8 +179,11 @@ void registry_side::answered(const std::string& client_id, uint64_t number, uint
 void registry_side::go_on(const std::string& client_id, move& m) {
   switch (m.at) {
     case state::asking:
-    case state::ending:
     case state::arriving:
+      return;
+    case state::ending:
+      // A node that has the session has said WAIT by now, and GONE follows.
+      if (!m.answered) finish(client_id, outcome::ended);
       return;
     case state::fencing:
       m.at = state::arriving;
