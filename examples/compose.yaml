@@ -42,9 +42,9 @@ services:
     ports: ["127.0.0.1:1885:1883", "127.0.0.1:8085:8083"]
 
   postgresql:
-    image: postgres:18
+    image: postgres:17    # a later major version cannot open the files of an existing volume
     environment: {POSTGRES_USER: dunlin, POSTGRES_PASSWORD: postgresql-demo}
-    volumes: ["postgresql-18:/var/lib/postgresql"]    # another major version cannot open these files, so it gets another volume
+    volumes: ["postgresql:/var/lib/postgresql/data"]
     healthcheck:
       test: [CMD, pg_isready, --host=127.0.0.1, --username=dunlin]
       interval: 2s
@@ -77,4 +77,4 @@ services:
       rocketmq-topics: {condition: service_completed_successfully}
 
 volumes:
-  postgresql-18:
+  postgresql:

@@ -542,8 +542,8 @@ def test_compose_accepts_its_file_and_the_nodes_their_configuration(name, dunlin
         assert all(port["host_ip"] == "127.0.0.1" for port in service.get("ports", []))
         mounts = [v["source"] for v in service.get("volumes", []) if v["type"] == "bind"]
         assert all(map(os.path.exists, mounts))
-    major = services["postgresql"]["image"].removeprefix("postgres:")
-    assert [v["source"] for v in services["postgresql"]["volumes"]] == [f"postgresql-{major}"]
+    volumes = [v["source"] for v in services["postgresql"]["volumes"]]
+    assert (services["postgresql"]["image"], volumes) == ("postgres:17", ["postgresql"]), "as 0.9"
     nodes = [service for service in services.values() if "build" in service]
     assert len({node["environment"]["DUNLIN_NODE_NAME"] for node in nodes}) == 3
     for node in nodes:
