@@ -63,6 +63,7 @@ std::string render(const Message& m, const FieldDescriptor& f) {
     case FieldDescriptor::CPPTYPE_ENUM:
       return configuration::quoted(lower(r.GetEnum(m, &f)->name()));
     default:
+      if (f.name() == "acl_claim" && !r.HasField(m, &f)) return "null";  // "" ignores the claim
       return configuration::quoted(r.GetString(m, &f));
   }
 }

@@ -153,8 +153,10 @@ bool is_emqx_acl(std::string_view json) {
   const auto acl = parse_acl(json);
   for (size_t i = 0; i < json_array_size(acl.get()); ++i)
     if (is_emqx_rule(json_array_get(acl.get(), i))) return true;
-  for (const char* key : {"pub", "sub", "all"})
-    if (const json_t* list = json_object_get(acl.get(), key); json_is_array(list)) return true;
+  for (const char* key : {"pub", "sub", "all"}) {
+    const json_t* list = json_object_get(acl.get(), key);
+    if (json_is_array(list) || json_is_null(list)) return true;  // Go writes an empty list as null
+  }
   return json == "[]" || json == "{}";
 }
 

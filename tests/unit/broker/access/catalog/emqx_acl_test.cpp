@@ -57,6 +57,7 @@ TEST(EmqxAcl, IsToldFromOtherClaimsOfThatName) {
            '[' + rule_of("Deny", "all", "a") + ']',
            "[1," + rule_of("deny", "pub", "a", R"(,"qos":1)") + ']'})
     EXPECT_TRUE(is_emqx_acl(acl)) << acl;
+  EXPECT_TRUE(is_emqx_acl(R"({"pub":null,"sub":null,"all":null})"));
   for (const char* acl : {"true", R"("admin")", R"(["read"])", R"({"sub":"ann"})",
                           R"({"paths":{"/a":{}}})", R"([{"permission":"allow","resource":"a"}])"})
     EXPECT_FALSE(is_emqx_acl(acl)) << acl;
