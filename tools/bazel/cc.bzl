@@ -115,7 +115,7 @@ def dunlin_library(name, srcs = [], hdrs = [], copts = [], deps = [], visibility
     )
 
 # In KiB and percent. With GCC's own values, it takes a tenth of the time. With these, a compiler stays below 2.5 GiB.
-_GARBAGE_COLLECTION = ["--param=ggc-min-heapsize=1100000", "--param=ggc-min-expand=40"]
+_GARBAGE_COLLECTION = ["--param=ggc-min-heapsize=1200000", "--param=ggc-min-expand=30"]
 
 def dunlin_groups():
     """One library for each group."""

@@ -124,5 +124,7 @@ def test_a_claim_in_another_format_is_ignored_and_reported(start):
     assert may_use(with_token(node, "ann", ["admin"]), "home/lock", "extra") == [True, False]
     assert "access.jwt.acl_claim" in dunlin(node, "status")[1]
 
+    assert "access.jwt.acl_claim: null" in dunlin(node, "show-config")[1]
     change(node, "access", jwt=node.config["access"]["jwt"] | {"acl_claim": ""})
+    node.await_log("key=access.jwt.acl_claim")
     assert may_use(with_token(node, "lamp", OWN), "home/lock") == [True]
