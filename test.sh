@@ -76,7 +76,7 @@ finish() { # [why it ends early]
 # Compiles in the background, and leaves a core to the tests. The part that needs a target reports its errors.
 compile_ahead() { # targets...
   local cores=$(($(nproc) - 1)) fitting
-  fitting=$(awk '/^MemTotal/ { print int($2 / 4e6) - 1 }' /proc/meminfo) # 4 GB for each compiler, and for the servers
+  fitting=$(($(compilers_in_memory) - 1)) # the servers take as much as one
   ((cores > 0 && fitting > 0)) || return 0
   set -m
   run_bazel build --build_tests_only --jobs=$((cores < fitting ? cores : fitting)) -- "$@" >"$STAGE_LOGS/compile-ahead.log" 2>&1 </dev/null &

@@ -46,13 +46,18 @@ elapsed() { # seconds -> 1m05s
   if (($1 < 60)); then printf '%ds' "$1"; else printf '%dm%02ds' $(($1 / 60)) $(($1 % 60)); fi
 }
 
+compilers_in_memory() { awk '/^MemTotal/ { print int($2 / 4e6 + 0.5) }' /proc/meminfo; } # one for each 4 GB, as in .bazelrc
+
 # Calls Bazel for a log file: without colours, with a line of progress at most every five seconds.
 # DUNLIN_BAZEL_STARTUP holds startup options, for example --output_base=DIR.
 run_bazel() { # command arguments...
-  local command=$1
+  local command=$1 jobs=()
   shift
+  # A job that waits for a core keeps Bazel from preparing the next ones, and the groups then lose their order (tools/bazel/groups.bzl).
+  # So where the memory suffices for a compiler on each core, only the cores limit the work.
+  if [[ $command = build || $command = test ]] && (($(compilers_in_memory) >= $(nproc))); then jobs=(--jobs=200); fi
   # shellcheck disable=SC2086
-  bazel ${DUNLIN_BAZEL_STARTUP:-} "$command" --curses=no --color=no --show_progress_rate_limit=5 "$@"
+  bazel ${DUNLIN_BAZEL_STARTUP:-} "$command" --curses=no --color=no --show_progress_rate_limit=5 "${jobs[@]}" "$@"
 }
 bazel_info() { # shellcheck disable=SC2086
   bazel ${DUNLIN_BAZEL_STARTUP:-} info "$@" 2>/dev/null

@@ -9,6 +9,7 @@ dunlin_library(
         "//base",
         "//broker/api",
         "//broker/api/http",
+        "//broker/config/settings",
         "//broker/guard",
         "//broker/modes/postgresql/client",
         "//broker/modes/postgresql/inbox",

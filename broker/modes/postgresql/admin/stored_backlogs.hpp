@@ -2,6 +2,7 @@
 #pragma once
 
 #include "broker/api/provider.hpp"
+#include "broker/config/settings/settings.hpp"
 #include "broker/modes/postgresql/admin/queries.hpp"
 #include "broker/modes/postgresql/inbox/store.hpp"
 
