@@ -56,7 +56,7 @@ class PahoClient:
         given = {k: getattr(m.properties, n) for k, n in PAHO_NAMES.items() if hasattr(getattr(m, "properties", None), n)}
         given["user"] = [tuple(u) for u in given.get("user", [])]
         if "correlation" in given:
-            given["correlation"] = given["correlation"].decode()
+            given["correlation"] = bytes(given["correlation"]).decode()
         return Message(m.topic, m.payload.decode(), m.qos, bool(m.retain), given)
 
     def lose(self):
@@ -91,7 +91,7 @@ class GmqttClient:
                 given[key] = values if key == "user" else values[0]
         given["user"] = [tuple(u) for u in given.get("user", [])]
         if isinstance(given.get("correlation"), bytes):
-            given["correlation"] = given["correlation"].decode()
+            given["correlation"] = bytes(given["correlation"]).decode()
         return Message(topic, payload.decode(), qos, bool(properties.get("retain")), given)
 
     def lose(self):
