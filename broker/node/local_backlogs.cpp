@@ -8,11 +8,11 @@
 #include "base/completion_guard.hpp"
 #include "base/wall_clock.hpp"
 #include "broker/routing/shard.hpp"
-#include "broker/session/disk_queue.hpp"
 #include "broker/session/observe/client_list.hpp"
 #include "broker/session/ownership/registry.hpp"
 #include "broker/session/session.hpp"
-#include "broker/session/session_queue.hpp"
+#include "broker/session/subscriber/disk_queue.hpp"
+#include "broker/session/subscriber/session_queue.hpp"
 
 namespace dunlin {
 namespace {

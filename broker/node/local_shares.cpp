@@ -9,8 +9,8 @@
 #include "base/completion_guard.hpp"
 #include "broker/modes/postgresql/inbox/session_link.hpp"
 #include "broker/routing/shard.hpp"
-#include "broker/session/disk_queue.hpp"
 #include "broker/session/session.hpp"
+#include "broker/session/subscriber/disk_queue.hpp"
 
 namespace dunlin {
 namespace {

@@ -163,7 +163,7 @@ bool outbox::holds_publishers(const session_target& t) {
 }
 
 // A full session says `drained` when it has room, or gets a gate. An inbound rule pays with a pause
-// before its next batch (session/paused_rules.hpp).
+// before its next batch (session/subscriber/paused_rules.hpp).
 void outbox::wait_for(session_target& t, uint64_t id, size_t count) {
   const waiting& w = waiting_.at(id);
   // The writers' gates keep that queue long, so it would never drain.

@@ -17,8 +17,8 @@
 #include "broker/session/hook.hpp"
 #include "broker/session/observe/tracer.hpp"
 #include "broker/session/ownership/session_ownership.hpp"
-#include "broker/session/past_subscriptions.hpp"
 #include "broker/session/storage/session_storage.hpp"
+#include "broker/session/subscriber/past_subscriptions.hpp"
 #include "runtime/pinned.hpp"
 
 namespace dunlin {

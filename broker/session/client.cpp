@@ -8,10 +8,10 @@
 #include "broker/mqtt/topic.hpp"
 #include "broker/routing/router.hpp"
 #include "broker/session/acknowledgements.hpp"
-#include "broker/session/admission_wait.hpp"
 #include "broker/session/command_link.hpp"
 #include "broker/session/connect/delayed_author.hpp"
 #include "broker/session/observe/events.hpp"
+#include "broker/session/publisher/admission_wait.hpp"
 #include "broker/session/replies.hpp"
 #include "broker/session/topic_rules.hpp"
 

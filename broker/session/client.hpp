@@ -3,7 +3,7 @@
 //
 // A part of the session. The connection calls it with the bytes of each read, on the session's
 // thread. What outlives the connection is in the session's state (core/session_state.hpp); messages
-// to the client go through its deliveries (deliveries.hpp).
+// to the client go through its deliveries (subscriber/deliveries.hpp).
 #pragma once
 
 #include <memory>
@@ -15,9 +15,9 @@
 #include "broker/session/client_host.hpp"
 #include "broker/session/connect/login.hpp"
 #include "broker/session/output_watch.hpp"
-#include "broker/session/read_ahead.hpp"
-#include "broker/session/read_rate.hpp"
-#include "broker/session/subscription_packets.hpp"
+#include "broker/session/publisher/read_ahead.hpp"
+#include "broker/session/publisher/read_rate.hpp"
+#include "broker/session/subscriber/subscription_packets.hpp"
 #include "net/connection.hpp"
 
 namespace dunlin {

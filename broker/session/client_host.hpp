@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "broker/session/base.hpp"
-#include "broker/session/deliveries.hpp"
+#include "broker/session/subscriber/deliveries.hpp"
 
 namespace dunlin {
 

@@ -4,8 +4,8 @@
 
 #include "broker/mqtt/topic.hpp"
 #include "broker/routing/router.hpp"
-#include "broker/session/admission_wait.hpp"
 #include "broker/session/client.hpp"
+#include "broker/session/publisher/admission_wait.hpp"
 
 namespace dunlin {
 

@@ -10,7 +10,7 @@
 #include <string_view>
 
 #include "broker/routing/actors.hpp"
-#include "broker/session/pending_answers.hpp"
+#include "broker/session/subscriber/pending_answers.hpp"
 #include "proto/config.pb.h"
 
 namespace dunlin {

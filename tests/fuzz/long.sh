@@ -35,7 +35,7 @@ files_of() { # target
     proxy_*) ls net/proxy_protocol*.cpp ;;
     websocket_*) ls net/websocket*.cpp ;;
     cluster_*) ls cluster/{frame,membership}.cpp broker/core/{forwarded,session_copy}.cpp ;;
-    connection_*) ls broker/session/*.cpp broker/routing/*.cpp broker/core/*.cpp ;;
+    connection_*) ls broker/session/*.cpp broker/session/{publisher,subscriber}/*.cpp broker/routing/*.cpp broker/core/*.cpp ;;
   esac 2>/dev/null
 }
 

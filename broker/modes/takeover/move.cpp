@@ -10,11 +10,11 @@
 #include "broker/modes/takeover/peer_protocol.hpp"
 #include "broker/modes/takeover/peer_registry.hpp"
 #include "broker/session/connect/changed_rights.hpp"
-#include "broker/session/disk_queue.hpp"
 #include "broker/session/ownership/wills.hpp"
 #include "broker/session/session.hpp"
-#include "broker/session/shared_return.hpp"
-#include "broker/session/subscriptions.hpp"
+#include "broker/session/subscriber/disk_queue.hpp"
+#include "broker/session/subscriber/shared_return.hpp"
+#include "broker/session/subscriber/subscriptions.hpp"
 
 namespace dunlin {
 

@@ -7,7 +7,8 @@
 //   1. A crowded session, database queue or rule gets a gate, and reports on its queue
 //      (gate_listing.hpp). core/queue_gate.hpp turns that into a rate, and has the formula.
 //   2. This actor shares a table of the filters that have gates (gate_table.hpp).
-//   3. A session holds the messages that match, and asks for them (session/held_publishes.hpp).
+//   3. A session holds the messages that match, and asks for them
+//      (session/publisher/held_publishes.hpp).
 //      It routes each one when all its gates have granted it.
 //
 // Other publishers have no session in which to wait: the API, inbound rules, and nodes that do not

@@ -21,7 +21,7 @@
 
 namespace dunlin {
 
-// What a session tells the queue of a group (session/group_loans.hpp).
+// What a session tells the queue of a group (session/subscriber/group_loans.hpp).
 struct member_report {
   const receiver_status* member = nullptr;
   std::vector<core::finished> finished = {};  // lent or moved

@@ -214,7 +214,7 @@ void group_backlog::watch_expiry(uint64_t at_ms) {
   home_.timers().set(sweep_timer_, at_ms);
 }
 
-// As in session/expiry_sweep.hpp, a search of a long queue earns a pause.
+// As in session/subscriber/expiry_sweep.hpp, a search of a long queue earns a pause.
 void group_backlog::sweep() {
   constexpr size_t removals_max = 16'384, examined_per_ms = 200;
   constexpr uint64_t pause_ms = 1000;

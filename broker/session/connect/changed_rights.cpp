@@ -15,10 +15,10 @@
 #include "broker/session/connect/purge_log.hpp"
 #include "broker/session/connect/will_author.hpp"
 #include "broker/session/connect/withheld.hpp"
-#include "broker/session/group_loans.hpp"
 #include "broker/session/ownership/wills.hpp"
-#include "broker/session/shared_return.hpp"
-#include "broker/session/subscriptions.hpp"
+#include "broker/session/subscriber/group_loans.hpp"
+#include "broker/session/subscriber/shared_return.hpp"
+#include "broker/session/subscriber/subscriptions.hpp"
 #include "broker/session/topic_rules.hpp"
 
 namespace dunlin {

@@ -8,8 +8,8 @@
 #include "base/wall_clock.hpp"
 #include "broker/mqtt/topic.hpp"
 #include "broker/session/client_host.hpp"
-#include "broker/session/session_queue.hpp"
-#include "broker/session/subscriptions.hpp"
+#include "broker/session/subscriber/session_queue.hpp"
+#include "broker/session/subscriber/subscriptions.hpp"
 
 namespace dunlin {
 namespace {

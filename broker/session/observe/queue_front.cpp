@@ -4,8 +4,8 @@
 #include <vector>
 
 #include "base/wall_clock.hpp"
-#include "broker/session/disk_queue.hpp"
 #include "broker/session/ownership/registry.hpp"
+#include "broker/session/subscriber/disk_queue.hpp"
 
 namespace dunlin {
 namespace {

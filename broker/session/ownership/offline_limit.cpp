@@ -3,7 +3,7 @@
 #include <iterator>
 
 #include "broker/session/session.hpp"
-#include "broker/session/session_queue.hpp"
+#include "broker/session/subscriber/session_queue.hpp"
 
 namespace dunlin {
 

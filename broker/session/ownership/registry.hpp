@@ -15,10 +15,10 @@
 #include "broker/routing/cluster/peer_interests.hpp"
 #include "broker/routing/node_context.hpp"
 #include "broker/routing/outbox.hpp"
-#include "broker/session/expiry_sweep.hpp"
 #include "broker/session/observe/user_index.hpp"
 #include "broker/session/ownership/table.hpp"
 #include "broker/session/session.hpp"
+#include "broker/session/subscriber/expiry_sweep.hpp"
 #include "runtime/pinned.hpp"
 
 namespace dunlin {

@@ -11,7 +11,7 @@
 #include "broker/operate/receiver_backlog.hpp"
 #include "broker/routing/store/kept_records.hpp"
 #include "broker/session/client_host.hpp"
-#include "broker/session/disk_queue.hpp"
+#include "broker/session/subscriber/disk_queue.hpp"
 
 namespace dunlin {
 namespace {

@@ -7,8 +7,8 @@
 #include "base/checked_cast.hpp"
 #include "broker/modes/disk/store/exchange_table.hpp"
 #include "broker/mqtt/encode.hpp"
-#include "broker/session/queue_watch.hpp"
 #include "broker/session/session.hpp"
+#include "broker/session/subscriber/queue_watch.hpp"
 #include "broker/session/topic_rules.hpp"
 
 namespace dunlin {

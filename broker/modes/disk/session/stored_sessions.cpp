@@ -17,9 +17,9 @@
 #include "broker/routing/shard.hpp"
 #include "broker/routing/store/records.hpp"
 #include "broker/session/connect/withheld.hpp"
-#include "broker/session/disk_queue.hpp"
 #include "broker/session/ownership/registry.hpp"
-#include "broker/session/shared_return.hpp"
+#include "broker/session/subscriber/disk_queue.hpp"
+#include "broker/session/subscriber/shared_return.hpp"
 
 namespace dunlin {
 namespace {

@@ -4,7 +4,7 @@
 
 #include "broker/modes/postgresql/inbox/pack.hpp"
 #include "broker/modes/postgresql/inbox/session_link.hpp"
-#include "broker/session/session_queue.hpp"
+#include "broker/session/subscriber/session_queue.hpp"
 
 namespace dunlin::inbox {
 namespace {

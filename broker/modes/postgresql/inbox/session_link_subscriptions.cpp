@@ -4,7 +4,7 @@
 
 #include "broker/modes/postgresql/inbox/session_link.hpp"
 #include "broker/mqtt/topic.hpp"
-#include "broker/session/subscriptions.hpp"
+#include "broker/session/subscriber/subscriptions.hpp"
 
 namespace dunlin::inbox {
 

@@ -1,4 +1,4 @@
-#include "broker/session/session_queue.hpp"
+#include "broker/session/subscriber/session_queue.hpp"
 
 #include <algorithm>
 

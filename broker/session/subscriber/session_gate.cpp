@@ -1,10 +1,10 @@
-#include "broker/session/session_gate.hpp"
+#include "broker/session/subscriber/session_gate.hpp"
 
 #include <algorithm>
 #include <string>
 #include <utility>
 
-#include "broker/session/session_queue.hpp"
+#include "broker/session/subscriber/session_queue.hpp"
 
 namespace dunlin {
 

@@ -1,4 +1,4 @@
-#include "broker/session/admission_wait.hpp"
+#include "broker/session/publisher/admission_wait.hpp"
 
 #include <string>
 #include <utility>

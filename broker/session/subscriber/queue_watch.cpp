@@ -1,11 +1,11 @@
-#include "broker/session/queue_watch.hpp"
+#include "broker/session/subscriber/queue_watch.hpp"
 
 #include <algorithm>
 #include <string>
 #include <utility>
 
 #include "base/log.hpp"
-#include "broker/session/session_queue.hpp"
+#include "broker/session/subscriber/session_queue.hpp"
 
 namespace dunlin {
 

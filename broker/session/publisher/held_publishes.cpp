@@ -1,4 +1,4 @@
-#include "broker/session/held_publishes.hpp"
+#include "broker/session/publisher/held_publishes.hpp"
 
 #include <algorithm>
 #include <string>

@@ -1,4 +1,4 @@
-#include "broker/session/subscriptions.hpp"
+#include "broker/session/subscriber/subscriptions.hpp"
 
 #include <algorithm>
 
@@ -6,7 +6,7 @@
 #include "broker/session/client_host.hpp"
 #include "broker/session/connect/withheld.hpp"
 #include "broker/session/observe/events.hpp"
-#include "broker/session/shared_return.hpp"
+#include "broker/session/subscriber/shared_return.hpp"
 #include "broker/session/topic_rules.hpp"
 
 namespace dunlin {

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "broker/session/client.hpp"
-#include "broker/session/held_publishes.hpp"
+#include "broker/session/publisher/held_publishes.hpp"
 
 namespace dunlin {
 

@@ -1,12 +1,12 @@
-#include "broker/session/group_loans.hpp"
+#include "broker/session/subscriber/group_loans.hpp"
 
 #include <map>
 #include <utility>
 
 #include "broker/routing/queues/group_queues.hpp"
 #include "broker/session/client_host.hpp"
-#include "broker/session/disk_queue.hpp"
-#include "broker/session/shared_return.hpp"
+#include "broker/session/subscriber/disk_queue.hpp"
+#include "broker/session/subscriber/shared_return.hpp"
 
 namespace dunlin {
 namespace {

@@ -1,4 +1,4 @@
-#include "broker/session/disk_queue.hpp"
+#include "broker/session/subscriber/disk_queue.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -6,9 +6,9 @@
 #include "base/log.hpp"
 #include "broker/routing/queues/directory.hpp"
 #include "broker/session/base.hpp"
-#include "broker/session/deliveries.hpp"
-#include "broker/session/expiry_sweep.hpp"
-#include "broker/session/queue_watch.hpp"
+#include "broker/session/subscriber/deliveries.hpp"
+#include "broker/session/subscriber/expiry_sweep.hpp"
+#include "broker/session/subscriber/queue_watch.hpp"
 
 namespace dunlin {
 namespace {

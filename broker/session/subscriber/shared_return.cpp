@@ -1,4 +1,4 @@
-#include "broker/session/shared_return.hpp"
+#include "broker/session/subscriber/shared_return.hpp"
 
 #include <algorithm>
 #include <iterator>
@@ -10,11 +10,11 @@
 #include "broker/mqtt/topic.hpp"
 #include "broker/routing/queues/group_backlog.hpp"
 #include "broker/session/connect/withheld.hpp"
-#include "broker/session/disk_queue.hpp"
-#include "broker/session/group_loans.hpp"
 #include "broker/session/observe/events.hpp"
-#include "broker/session/queue_watch.hpp"
 #include "broker/session/session.hpp"
+#include "broker/session/subscriber/disk_queue.hpp"
+#include "broker/session/subscriber/group_loans.hpp"
+#include "broker/session/subscriber/queue_watch.hpp"
 
 namespace dunlin {
 namespace {

@@ -22,7 +22,7 @@
 #include "broker/core/flow_state.hpp"
 #include "broker/core/queue_room.hpp"
 #include "broker/session/client_host.hpp"
-#include "broker/session/session_gate.hpp"
+#include "broker/session/subscriber/session_gate.hpp"
 
 namespace dunlin {
 

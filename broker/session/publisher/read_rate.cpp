@@ -1,4 +1,4 @@
-#include "broker/session/read_rate.hpp"
+#include "broker/session/publisher/read_rate.hpp"
 
 #include <algorithm>
 #include <utility>

@@ -1,4 +1,4 @@
-#include "broker/session/subscription_packets.hpp"
+#include "broker/session/subscriber/subscription_packets.hpp"
 
 #include <algorithm>
 #include <string>
@@ -8,7 +8,7 @@
 #include "broker/session/command_link.hpp"
 #include "broker/session/connect/withheld.hpp"
 #include "broker/session/replies.hpp"
-#include "broker/session/subscriptions.hpp"
+#include "broker/session/subscriber/subscriptions.hpp"
 #include "broker/session/topic_rules.hpp"
 
 namespace dunlin {

@@ -1,4 +1,4 @@
-#include "broker/session/deliveries.hpp"
+#include "broker/session/subscriber/deliveries.hpp"
 
 #include <algorithm>
 #include <string>
@@ -9,14 +9,14 @@
 #include "broker/mqtt/topic.hpp"
 #include "broker/operate/history/observer.hpp"
 #include "broker/session/client.hpp"
-#include "broker/session/disk_queue.hpp"
-#include "broker/session/expiry_sweep.hpp"
-#include "broker/session/group_loans.hpp"
 #include "broker/session/observe/events.hpp"
-#include "broker/session/paused_rules.hpp"
-#include "broker/session/queue_watch.hpp"
-#include "broker/session/session_queue.hpp"
-#include "broker/session/shared_return.hpp"
+#include "broker/session/subscriber/disk_queue.hpp"
+#include "broker/session/subscriber/expiry_sweep.hpp"
+#include "broker/session/subscriber/group_loans.hpp"
+#include "broker/session/subscriber/paused_rules.hpp"
+#include "broker/session/subscriber/queue_watch.hpp"
+#include "broker/session/subscriber/session_queue.hpp"
+#include "broker/session/subscriber/shared_return.hpp"
 
 namespace dunlin {
 namespace {

@@ -1,10 +1,10 @@
-#include "broker/session/expiry_sweep.hpp"
+#include "broker/session/subscriber/expiry_sweep.hpp"
 
 #include <algorithm>
 
 #include "broker/core/sweep_step.hpp"
-#include "broker/session/disk_queue.hpp"
 #include "broker/session/ownership/registry.hpp"
+#include "broker/session/subscriber/disk_queue.hpp"
 
 namespace dunlin {
 

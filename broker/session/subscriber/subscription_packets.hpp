@@ -6,7 +6,7 @@
 
 #include "broker/mqtt/decode.hpp"
 #include "broker/routing/actors.hpp"
-#include "broker/session/pending_answers.hpp"
+#include "broker/session/subscriber/pending_answers.hpp"
 
 namespace dunlin {
 

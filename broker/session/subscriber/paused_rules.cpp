@@ -1,9 +1,9 @@
-#include "broker/session/paused_rules.hpp"
+#include "broker/session/subscriber/paused_rules.hpp"
 
 #include <utility>
 
 #include "broker/routing/admission/gate_listing.hpp"
-#include "broker/session/session_queue.hpp"
+#include "broker/session/subscriber/session_queue.hpp"
 
 namespace dunlin {
 

@@ -1,4 +1,4 @@
-#include "broker/session/read_ahead.hpp"
+#include "broker/session/publisher/read_ahead.hpp"
 
 #include <algorithm>
 
