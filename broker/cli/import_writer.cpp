@@ -7,8 +7,8 @@
 
 #include "base/wall_clock.hpp"
 #include "broker/modes/disk/store/checkpoint.hpp"
-#include "broker/modes/postgresql/inbox/pack.hpp"
-#include "broker/modes/postgresql/inbox/postgresql_store.hpp"
+#include "broker/modes/postgresql/inbox/store/pack.hpp"
+#include "broker/modes/postgresql/inbox/store/postgresql_store.hpp"
 #include "broker/modes/postgresql/inbox/subscriptions.hpp"
 #include "broker/mqtt/topic.hpp"
 #include "broker/routing/store/records.hpp"

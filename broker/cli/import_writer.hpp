@@ -19,7 +19,7 @@
 #include "broker/modes/postgresql/admin/shared_items.hpp"
 #include "broker/modes/postgresql/client/connection.hpp"
 #include "broker/modes/postgresql/commands/database_store.hpp"
-#include "broker/modes/postgresql/inbox/store.hpp"
+#include "broker/modes/postgresql/inbox/store/store.hpp"
 #include "proto/config.pb.h"
 
 namespace dunlin::commands {

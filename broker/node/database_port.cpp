@@ -18,7 +18,7 @@
 #include "broker/guard/ban_file.hpp"
 #include "broker/guard/ban_writer.hpp"
 #include "broker/modes/postgresql/inbox/mode.hpp"
-#include "broker/modes/postgresql/inbox/postgresql_store.hpp"
+#include "broker/modes/postgresql/inbox/store/postgresql_store.hpp"
 #include "broker/node/process/signals.hpp"
 #include "broker/operate/metrics/prometheus_text.hpp"
 

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "base/completion_guard.hpp"
-#include "broker/modes/postgresql/inbox/session_link.hpp"
+#include "broker/modes/postgresql/inbox/session/session_link.hpp"
 #include "broker/routing/shard.hpp"
 #include "broker/session/session.hpp"
 #include "broker/session/subscriber/disk_queue.hpp"

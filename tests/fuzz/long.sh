@@ -24,7 +24,7 @@ files_of() { # target
     request_*) ls base/json_limits.cpp broker/api/http/{message,proto_json,json_errors}.cpp broker/product/signed_call.cpp ;;
     jwt_*) ls broker/access/web_tokens.cpp ;;
     record_file_*) ls storage/record_file.cpp ;;
-    record_*) ls broker/modes/disk/store/{checkpoint,pieces}.cpp broker/routing/store/{kept_records,records}.cpp broker/modes/postgresql/inbox/pack.cpp rules/record.cpp ;;
+    record_*) ls broker/modes/disk/store/{checkpoint,pieces}.cpp broker/routing/store/{kept_records,records}.cpp broker/modes/postgresql/inbox/store/pack.cpp rules/record.cpp ;;
     backend_*) ls rules/mapping.cpp rules/rocketmq/inflate.cpp ;;
     condition_*) ls rules/{condition,condition_parse,json_payload}.cpp ;;
     remoting_*) ls rules/remoting/{frame,json,messages,results,routes}.cpp ;;

@@ -10,7 +10,7 @@
 #include "broker/modes/disk/store/checkpoint.hpp"
 #include "broker/modes/disk/store/ledger.hpp"
 #include "broker/modes/disk/store/pieces.hpp"
-#include "broker/modes/postgresql/inbox/pack.hpp"
+#include "broker/modes/postgresql/inbox/store/pack.hpp"
 #include "broker/mqtt/properties.hpp"
 #include "broker/peers/kept_frame.hpp"
 #include "rules/queue/stored_message.hpp"

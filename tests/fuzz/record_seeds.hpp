@@ -8,7 +8,7 @@
 #include "broker/guard/ban_file.hpp"
 #include "broker/modes/disk/store/checkpoint.hpp"
 #include "broker/modes/disk/store/ledger.hpp"
-#include "broker/modes/postgresql/inbox/pack.hpp"
+#include "broker/modes/postgresql/inbox/store/pack.hpp"
 #include "broker/peers/kept_frame.hpp"
 #include "broker/routing/store/kept_records.hpp"
 #include "broker/routing/store/records.hpp"

@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "broker/core/queue_room.hpp"
-#include "broker/modes/postgresql/inbox/store.hpp"
+#include "broker/modes/postgresql/inbox/store/store.hpp"
 
 namespace dunlin::fakes {
 

@@ -7,8 +7,8 @@
 #include <cstring>
 #include <utility>
 
-#include "broker/modes/postgresql/inbox/pack.hpp"
-#include "broker/modes/postgresql/inbox/postgresql_store.hpp"
+#include "broker/modes/postgresql/inbox/store/pack.hpp"
+#include "broker/modes/postgresql/inbox/store/postgresql_store.hpp"
 #include "broker/session/observe/queue_front.hpp"
 
 namespace dunlin {

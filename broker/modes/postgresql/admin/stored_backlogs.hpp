@@ -4,7 +4,7 @@
 #include "broker/api/provider.hpp"
 #include "broker/config/settings/settings.hpp"
 #include "broker/modes/postgresql/admin/queries.hpp"
-#include "broker/modes/postgresql/inbox/store.hpp"
+#include "broker/modes/postgresql/inbox/store/store.hpp"
 
 namespace dunlin {
 

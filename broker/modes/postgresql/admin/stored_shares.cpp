@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "broker/modes/postgresql/inbox/store.hpp"
+#include "broker/modes/postgresql/inbox/store/store.hpp"
 #include "broker/mqtt/topic.hpp"
 
 namespace dunlin {

@@ -1,5 +1,5 @@
 // The numbers that the SQL and the C++ share. Each becomes an immutable SQL function of the same
-// name, which the planner replaces with its value. ../inbox/store.hpp explains the codes.
+// name, which the planner replaces with its value. ../inbox/store/store.hpp explains the codes.
 //
 //   WHERE options & option_member() <> 0
 #pragma once

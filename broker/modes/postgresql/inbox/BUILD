@@ -2,8 +2,8 @@ load("//tools/bazel:cc.bzl", "dunlin_library")
 
 dunlin_library(
     name = "inbox",
-    srcs = glob(["*.cpp"]),
-    hdrs = glob(["*.hpp"]),
+    srcs = glob(["**/*.cpp"]),
+    hdrs = glob(["**/*.hpp"]),
     visibility = [
         "//broker/cli:__pkg__",
         "//broker/node:__pkg__",

@@ -1,12 +1,12 @@
 #include "broker/modes/postgresql/inbox/coordinator.hpp"
 
-#include "broker/modes/postgresql/inbox/aside_writer.hpp"
-#include "broker/modes/postgresql/inbox/claims.hpp"
-#include "broker/modes/postgresql/inbox/groups.hpp"
+#include "broker/modes/postgresql/inbox/claims/claims.hpp"
+#include "broker/modes/postgresql/inbox/groups/groups.hpp"
 #include "broker/modes/postgresql/inbox/kept_messages.hpp"
 #include "broker/modes/postgresql/inbox/reader.hpp"
 #include "broker/modes/postgresql/inbox/subscriptions.hpp"
-#include "broker/modes/postgresql/inbox/writer.hpp"
+#include "broker/modes/postgresql/inbox/writer/aside_writer.hpp"
+#include "broker/modes/postgresql/inbox/writer/writer.hpp"
 #include "runtime/carried.hpp"
 
 namespace dunlin::inbox {

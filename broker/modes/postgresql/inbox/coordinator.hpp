@@ -1,12 +1,12 @@
 // The node's side of the sessions in the database. One actor, on the first reactor, with these
 // parts:
-//   claims.hpp         which sessions this node owns: claim, takeover, release, sweep
-//   subscriptions.hpp  stored subscriptions, the routes, and the barrier before SUBACK
-//   writer.hpp         published messages into inboxes
-//   reader.hpp         mail, and chunks out of inboxes
-//   groups.hpp         messages of shared subscriptions to members that have room
-//   kept_messages.hpp  retained and delayed messages
-//   aside_writer.hpp   messages that connected clients may not receive now
+//   claims/claims.hpp        which sessions this node owns: claim, takeover, release, sweep
+//   subscriptions.hpp        stored subscriptions, the routes, and the barrier before SUBACK
+//   writer/writer.hpp        published messages into inboxes
+//   reader.hpp               mail, and chunks out of inboxes
+//   groups/groups.hpp        messages of shared subscriptions to members that have room
+//   kept_messages.hpp        retained and delayed messages
+//   writer/aside_writer.hpp  messages that connected clients may not receive now
 //
 // Each part has one call of a kind under way while the next batch collects. Sessions
 // (messages.hpp) and the store reach the parts through the mailbox, so everything from one sender
@@ -23,7 +23,7 @@
 #include "base/batch_pacer.hpp"
 #include "broker/modes/postgresql/inbox/known_positions.hpp"
 #include "broker/modes/postgresql/inbox/messages.hpp"
-#include "broker/modes/postgresql/inbox/store.hpp"
+#include "broker/modes/postgresql/inbox/store/store.hpp"
 #include "broker/routing/inbox_gate.hpp"
 #include "broker/routing/node_context.hpp"
 #include "runtime/local_message.hpp"

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "broker/modes/postgresql/inbox/pack.hpp"
+#include "broker/modes/postgresql/inbox/store/pack.hpp"
 #include "broker/routing/router.hpp"
 
 namespace dunlin::inbox {

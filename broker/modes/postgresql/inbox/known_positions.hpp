@@ -13,7 +13,7 @@
 #include <string_view>
 #include <utility>
 
-#include "broker/modes/postgresql/inbox/pack.hpp"
+#include "broker/modes/postgresql/inbox/store/pack.hpp"
 
 namespace dunlin::inbox {
 

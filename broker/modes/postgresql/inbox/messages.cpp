@@ -4,14 +4,14 @@
 #include <memory>
 #include <utility>
 
-#include "broker/modes/postgresql/inbox/aside_writer.hpp"
-#include "broker/modes/postgresql/inbox/claims.hpp"
-#include "broker/modes/postgresql/inbox/groups.hpp"
-#include "broker/modes/postgresql/inbox/pack.hpp"
+#include "broker/modes/postgresql/inbox/claims/claims.hpp"
+#include "broker/modes/postgresql/inbox/groups/groups.hpp"
 #include "broker/modes/postgresql/inbox/reader.hpp"
-#include "broker/modes/postgresql/inbox/session_link.hpp"
+#include "broker/modes/postgresql/inbox/session/session_link.hpp"
+#include "broker/modes/postgresql/inbox/store/pack.hpp"
 #include "broker/modes/postgresql/inbox/subscriptions.hpp"
-#include "broker/modes/postgresql/inbox/writer.hpp"
+#include "broker/modes/postgresql/inbox/writer/aside_writer.hpp"
+#include "broker/modes/postgresql/inbox/writer/writer.hpp"
 #include "broker/mqtt/topic.hpp"
 
 namespace dunlin::inbox {

@@ -23,7 +23,7 @@
 #include <variant>
 #include <vector>
 
-#include "broker/modes/postgresql/inbox/store.hpp"
+#include "broker/modes/postgresql/inbox/store/store.hpp"
 #include "broker/routing/actors.hpp"
 
 namespace dunlin::inbox {

@@ -2,13 +2,13 @@
 
 #include <utility>
 
-#include "broker/modes/postgresql/inbox/claims.hpp"
+#include "broker/modes/postgresql/inbox/claims/claims.hpp"
 #include "broker/modes/postgresql/inbox/kept_messages.hpp"
-#include "broker/modes/postgresql/inbox/pack.hpp"
 #include "broker/modes/postgresql/inbox/reader.hpp"
-#include "broker/modes/postgresql/inbox/session_link.hpp"
+#include "broker/modes/postgresql/inbox/session/session_link.hpp"
+#include "broker/modes/postgresql/inbox/store/pack.hpp"
 #include "broker/modes/postgresql/inbox/subscriptions.hpp"
-#include "broker/modes/postgresql/inbox/writer.hpp"
+#include "broker/modes/postgresql/inbox/writer/writer.hpp"
 #include "broker/session/observe/presence.hpp"
 #include "broker/session/ownership/registry.hpp"
 

@@ -2,11 +2,11 @@
 
 #include <algorithm>
 
-#include "broker/modes/postgresql/inbox/claims.hpp"
-#include "broker/modes/postgresql/inbox/groups.hpp"
-#include "broker/modes/postgresql/inbox/pack.hpp"
+#include "broker/modes/postgresql/inbox/claims/claims.hpp"
+#include "broker/modes/postgresql/inbox/groups/groups.hpp"
+#include "broker/modes/postgresql/inbox/store/pack.hpp"
 #include "broker/modes/postgresql/inbox/subscriptions.hpp"
-#include "broker/modes/postgresql/inbox/writer.hpp"
+#include "broker/modes/postgresql/inbox/writer/writer.hpp"
 
 namespace dunlin::inbox {
 

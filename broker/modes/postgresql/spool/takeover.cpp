@@ -5,7 +5,7 @@
 
 #include "base/log.hpp"
 #include "base/wall_clock.hpp"
-#include "broker/modes/postgresql/inbox/pack.hpp"
+#include "broker/modes/postgresql/inbox/store/pack.hpp"
 #include "broker/session/observe/presence.hpp"
 #include "rules/outbound/status.hpp"
 #include "rules/spool_messages.hpp"

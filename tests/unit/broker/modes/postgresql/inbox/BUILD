@@ -5,7 +5,7 @@ package(default_visibility = ["//visibility:private"])
 dunlin_test(
     name = "inbox_test",
     size = "small",
-    srcs = glob(["*_test.cpp"]),
+    srcs = glob(["**/*_test.cpp"]),
     deps = [
         "//broker/modes/postgresql/inbox",
         "//tests/unit/broker/core:packets",

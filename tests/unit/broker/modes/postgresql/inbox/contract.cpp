@@ -10,7 +10,7 @@
 
 #include "base/log.hpp"
 #include "base/wall_clock.hpp"
-#include "broker/modes/postgresql/inbox/postgresql_store.hpp"
+#include "broker/modes/postgresql/inbox/store/postgresql_store.hpp"
 #include "tests/fakes/database/connection.hpp"
 #include "tests/unit/broker/modes/postgresql/inbox/random_caller.hpp"
 

@@ -16,7 +16,7 @@
 #include <string>
 #include <vector>
 
-#include "broker/modes/postgresql/inbox/store.hpp"
+#include "broker/modes/postgresql/inbox/store/store.hpp"
 #include "tests/fakes/random.hpp"
 
 namespace dunlin::inbox {

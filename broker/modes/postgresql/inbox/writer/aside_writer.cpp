@@ -1,0 +1,30 @@
+#include "broker/modes/postgresql/inbox/writer/aside_writer.hpp"
+
+#include <utility>
+#include <vector>
+
+namespace dunlin::inbox {
+
+void aside_writer::write(withheld_chunk what, std::function<void()> committed) {
+  waiting_.push_back({std::move(what), std::move(committed)});
+}
+
+void aside_writer::flush() {
+  constexpr size_t chunks_max = 1000, bytes_max = 1 << 20;
+  if (is_writing_ || waiting_.empty()) return;
+  std::vector<withheld_chunk> all;
+  std::vector<std::function<void()>> replies;
+  size_t bytes = 0;
+  for (; !waiting_.empty() && all.size() < chunks_max && bytes < bytes_max; waiting_.pop_front()) {
+    bytes += waiting_.front().what.messages.size();
+    all.push_back(std::move(waiting_.front().what));
+    replies.push_back(std::move(waiting_.front().committed));
+  }
+  is_writing_ = true;
+  co_.store().set_aside(all, co_.reply<bool>([this, replies = std::move(replies)](bool) {
+    is_writing_ = false;
+    for (const auto& committed : replies) committed();
+  }));
+}
+
+}  // namespace dunlin::inbox
