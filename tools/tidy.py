@@ -46,6 +46,7 @@ LAYERS = [
     ["broker/api/http", "broker/node/process"],
     ["broker/api", "broker/routing"],
     ["broker/product/amqp", "broker/product", "broker/peers", "broker/session"],
+    ["broker/session/control"],
     ["broker/modes/disk/session", "broker/modes/postgresql/inbox", "broker/modes/postgresql/commands"],
     ["broker/modes/takeover"],
     ["broker/modes/postgresql/spool", "broker/modes/postgresql/admin", "broker/node/identity"],

@@ -9,7 +9,7 @@
 
 namespace dunlin::api {
 
-Node describe_node(const node_provider& p);
+Node describe_node(const provider& p);
 Rules describe_rules(const std::vector<rules::rule_status>& all);
 Cluster describe_cluster(const operate::cluster_facts& f, int64_t now_ms);
 

@@ -216,7 +216,7 @@ std::string operation(const route& r) {
   for (const int status : r.statuses)
     out += '"' + std::to_string(status) + R"(":{"description":"done","content":)" +
            content(r.response_type) + "},";
-  for (const route::failure& f : r.failures)
+  for (const route::typed_failure& f : r.failures)
     out += '"' + std::to_string(f.status) + R"(":{"description":")" + f.meaning +
            R"(","content":)" + content(f.type) + "},";
   out += R"("default":{"description":"an error","content":)" + content(Error::descriptor()) + "}}";
@@ -234,7 +234,7 @@ std::string openapi_document(const std::vector<route>& routes) {
   for (const auto& r : routes) {
     if (r.response_type != nullptr)
       describe(*r.response_type, /*in_requests=*/false, said, schemas);
-    for (const route::failure& f : r.failures)
+    for (const route::typed_failure& f : r.failures)
       describe(*f.type, /*in_requests=*/false, said, schemas);
     const std::string method = absl::AsciiStrToLower(r.method);
     auto& path = paths[r.pattern];

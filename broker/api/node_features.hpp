@@ -2,7 +2,7 @@
 // if it joins later. Each node lists what it can do in `Index.features`.
 //
 //   constexpr node_feature colors{"colors", "show a user's color", "upgrade it", "is too old"};
-//   when_all_nodes_have({colors}, p, done, [=] { store(user); });
+//   co_await require_of_all_nodes(p, {colors});
 //   watch_features(p, [] { return feature_list{colors}; }, &operate::member_facts::lacks_colors);
 #pragma once
 
@@ -22,14 +22,13 @@ struct node_feature {
 };
 using feature_list = std::vector<node_feature>;
 
-// Calls `store`, unless a live node lacks a feature (409) or does not respond (503). While the same
-// processes are live, they are asked only once.
-void when_all_nodes_have(feature_list needed, const std::shared_ptr<const cluster_provider>& p,
-                         const respond& done, std::function<void()> store);
+// Fails if a live node lacks a feature (409) or does not respond (503). While the same processes are
+// live, they are asked only once.
+task<> require_of_all_nodes(provider& p, feature_list needed);
 
 // Sets `mark` for each node that lacks a feature of `in_use`, which must not block. As
 // watch_nodes().
-void watch_features(const std::shared_ptr<node_provider>& p, std::function<feature_list()> in_use,
+void watch_features(provider& p, std::function<feature_list()> in_use,
                     bool operate::member_facts::*mark);
 
 }  // namespace dunlin::api

@@ -1,14 +1,12 @@
-// The functions through which the API's handlers reach the node, grouped by subject. A handler
-// takes only the group that it needs.
+// The interfaces through which the API's handlers reach the node, one for each subject.
 //
-// broker/node/serve.cpp fills it in, tests give fakes. The HTTP server's thread calls the functions
-// at any time while it runs, so none may block. A function with a callback calls it once, on any
-// thread, within a bounded time.
+// Any thread may call them while the node runs, so nothing here blocks. Unless its comment says
+// otherwise, a task ends within a bounded time, and fails with node_timeout() if the node is too
+// slow. Each comment names the implementation; tests/fakes/fake_provider.hpp has those for tests.
 #pragma once
 
 #include <absl/status/statusor.h>
 
-#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -20,7 +18,7 @@
 #include "broker/api/audit_log.hpp"
 #include "broker/api/backlog_board.hpp"
 #include "broker/api/history.hpp"
-#include "broker/api/http/message.hpp"
+#include "broker/api/http/waiting.hpp"
 #include "broker/config/change.hpp"
 #include "broker/config/config.hpp"
 #include "broker/guard/bans.hpp"
@@ -32,10 +30,8 @@
 #include "broker/operate/lag.hpp"
 #include "broker/operate/metrics/listener_numbers.hpp"
 #include "broker/operate/publication.hpp"
-#include "broker/operate/retained_facts.hpp"
-#include "broker/operate/session_facts.hpp"
 #include "broker/operate/traces.hpp"
-#include "rules/dead_letter.hpp"
+#include "proto/api.pb.h"
 #include "rules/queue/embedded_queue.hpp"
 #include "rules/state.hpp"
 
@@ -48,183 +44,163 @@ class service;
 
 namespace dunlin::api {
 
-class share_directory;
+class catalog_provider;  // catalog_provider.hpp
+class rule_provider;     // rule_provider.hpp
+struct known_features;   // node_features.cpp
 
-struct node_facts {
-  std::string name;
-  double uptime_s = 0;
-  int64_t connections = 0, sessions = 0, subscriptions = 0, retained_messages = 0;
-  uint64_t offline_sessions = 0, offline_sessions_max = 0;  // with PostgreSQL, of the cluster
-  uint32_t reactors = 0;
-  std::string_view roles = "none";  // or tried, enforced
-  bool store_refuses = false, configuration_refused = false, login_service_fails = false;
-};
-
-struct topic_facts {
-  std::string filter;
-  uint64_t in = 0, in_bytes = 0, out = 0, out_bytes = 0, dropped = 0;
-};
-
-struct clock_provider {
-  std::function<int64_t()> now_ms;  // since the epoch
-  std::function<uint64_t()> monotonic_ms;
-  std::function<void(std::chrono::milliseconds, std::function<void()>)> after;
-  std::function<std::string()> new_message_id;  // unique, also across restarts
-};
-
-struct config_provider {
-  std::function<std::shared_ptr<const loaded_config>()> configuration;  // in force
-};
-
-struct known_features;  // node_features.cpp
-
-struct cluster_provider : virtual clock_provider {
-  std::function<node_facts()> node;
-  // Gives nothing when the node does not answer in time. Null where the node is alone.
-  std::function<void(std::function<void(std::optional<operate::cluster_facts>)>)> cluster;
-  // Asks the API of another node. Null where the node is alone.
-  std::function<void(const std::string& node, request, respond)> ask_node;
-  std::function<operate::database_facts()> database;  // null unless store.sessions is postgresql
-  std::shared_ptr<locked_ptr<const known_features>> features =
-      std::make_shared<locked_ptr<const known_features>>();
-};
-
-struct ban_provider : virtual clock_provider {
-  guard::bans* bans = nullptr;
-};
-
-struct queue_provider : virtual clock_provider {
-  // The queue inside the node; null when rules are bound to RocketMQ.
-  std::shared_ptr<rules::embedded_queue> queue;
-};
-
-struct command_provider : virtual clock_provider {
-  command::service* commands = nullptr;  // null without commands.enabled
-};
-
-struct retained_provider {
-  std::function<void(operate::retained_query,
-                     std::function<void(std::optional<operate::retained_page>)>)>
-      retained;
-  std::function<void(const operate::retained_page&, std::function<void()> done)> delete_retained;
-};
-
-struct trace_provider : virtual cluster_provider {
-  operate::traces* traces = nullptr;
-  std::function<absl::StatusOr<operate::trace_ptr>(operate::trace_request)> start_trace;
-  // Calls `done` when the client's session records its events, or this node has no such session.
-  std::function<void(operate::trace_ptr, std::function<void()> done)> attach_trace;
-};
-
-struct rule_provider : virtual cluster_provider, config_provider {
-  // In the order of the configuration, also when a rule does not answer.
-  std::function<void(std::function<void(std::vector<rules::rule_status>)>)> rule_statuses;
-  // The oldest first. NOT_FOUND: there is no such rule, and none has left dead letters.
-  std::function<void(const std::string& rule, const rules::dead_letter_query&,
-                     std::function<void(absl::StatusOr<rules::dead_letter_page>)>)>
-      dead_letters;
-  // Give dead letters back to where they came from, or delete them. They answer how many.
-  using letters_done = std::function<void(absl::StatusOr<size_t>)>;
-  std::function<void(const std::string& rule, size_t max, letters_done)> retry_dead_letters;
-  std::function<void(const std::string& rule, letters_done)> delete_dead_letters;
-  // Makes a dead letter of the oldest message that keeps failing, and answers how many: 0 or 1.
-  std::function<void(const std::string& rule, letters_done)> skip_message;
-  // Connects to the connector's server and logs in. Gives why that failed, or an empty text.
-  // NOT_FOUND: there is no such connector. UNAVAILABLE: too many tests are running.
-  std::function<void(const std::string& name, std::function<void(absl::StatusOr<std::string>)>)>
-      test_connector;
-};
-
-struct client_provider : virtual cluster_provider {
-  // Gives nothing when the session's reactor does not answer in time.
-  std::function<void(std::string id, std::function<void(std::optional<operate::session_facts>)>)>
-      client;
-  // The clients that have a session on this node.
-  std::function<void(operate::client_query,
-                     std::function<void(std::optional<operate::client_page>)>)>
-      clients;
-  // For each user, up to `most` IDs of its clients that are connected to this node. Gives nothing
-  // when the node does not answer in time.
+// The sessions on this node: broker/session/control/local_clients.hpp. With PostgreSQL, a subclass
+// adds what the database has: broker/modes/postgresql/admin/stored_figures.hpp.
+class client_provider {
+ public:
   using ids_by_user = std::vector<std::vector<std::string>>;
-  std::function<void(std::vector<std::string> users, size_t most,
-                     std::function<void(std::optional<ids_by_user>)>)>
-      connected_clients;
-  // Of a client that has its session on this node; none when the node does not answer in time.
-  std::function<void(std::string id, std::function<void(std::vector<operate::subscription_facts>)>)>
-      subscriptions;
-  const operate::client_events* events = nullptr;
-  operate::history_recorder* recorder = nullptr;  // null: history is off
-  // Of a session on this node or in the database.
-  using queue_done = std::function<void(absl::StatusOr<operate::queue_front>)>;
-  std::function<void(const std::string& id, size_t most, const queue_done&)> queue_front;
-  // Leaves out a reactor that does not answer in time.
-  std::function<void(operate::rank by, size_t most,
-                     std::function<void(std::vector<operate::slow_subscriber>)>)>
-      slow_subscribers;
-  std::function<void(std::string id, std::string why, bool delays_will)> disconnect_client;
-  // Also ends the client's connection. Gives whether the node's disk or database has stored the
-  // deletion in time.
-  std::function<void(std::string id, std::function<void(bool)>)> end_session;
-  // Ends a session on this node if it belongs to the user. Gives whether it did, once the node's
-  // disk has the deletion, or nothing when the node does not answer in time.
-  std::function<void(std::string id, std::string user, std::function<void(std::optional<bool>)>)>
-      end_user_session;
-  // Publishes a message as an inbound rule does.
-  std::function<void(operate::publication, std::function<void(operate::published)>)> publish;
-  // These are null unless store.sessions is postgresql. `stored_receiver` also finds a shared
-  // subscription, by "$share/name/filter".
-  std::function<void(const std::string&id,
-                     std::function<void(absl::StatusOr<std::optional<operate::stored_client>>)>)>
-      stored_client, stored_receiver;
-  std::function<void(const operate::client_query&, const std::string& place,
-                     std::function<void(absl::StatusOr<operate::offline_page>)>)>
-      offline_clients;
+
+  virtual ~client_provider() = default;
+  virtual task<operate::session_facts> find(std::string id) = 0;
+  virtual task<operate::client_page> list(operate::client_query what) = 0;
+  // For each user, up to `most` IDs of its connected clients.
+  virtual task<ids_by_user> connected(std::vector<std::string> users, size_t most) = 0;
+  virtual task<std::vector<operate::subscription_facts>> subscriptions(std::string id) = 0;
+  // The first messages that wait for the client, without `total`.
+  virtual task<PendingMessages> queue_front(std::string id, size_t most) = 0;
+  // Leaves out a reactor that does not respond in time.
+  virtual task<std::vector<operate::slow_subscriber>> slowest(operate::rank by, size_t most) = 0;
+  // Ends when the client's session records its events, or this node has no such session.
+  virtual task<> attach_trace(operate::trace_ptr trace) = 0;
+
+  virtual void disconnect(const std::string& id, std::string why, bool delays_will) = 0;
+  // Also ends the connection. Fails with 504 unless the disk or the database has stored it in time.
+  virtual task<> end_session(std::string id) = 0;
+  // The same if the session belongs to the user, but it fails with 503. Gives whether it did.
+  virtual task<bool> end_user_session(std::string id, std::string user) = 0;
+};
+
+struct retained_query {
+  std::string filter = "#";
+  std::string from = {};  // the first topic of the page; empty: of all
+  size_t most = 100;
+  std::optional<size_t> payload_bytes_max = {};  // of each message; none: without payloads
+};
+
+struct share_query {
+  std::string name = {}, filter = {};  // empty: any
+  std::string after = {};              // a share_place()
+  size_t most = 1000;
+  bool with_members = false;
+};
+
+// Messages, and the shared subscriptions in this node's memory: broker/node/providers/.
+class topic_provider {
+ public:
+  virtual ~topic_provider() = default;
+  // Publishes a message as an inbound rule does. A timeout is a result, and no failure.
+  virtual task<operate::published> publish(operate::publication message) = 0;
+  virtual task<RetainedMessages> retained(retained_query what) = 0;
+  // With PostgreSQL it waits for the commit, for any time.
+  virtual task<> delete_retained(std::vector<std::string> topics) = 0;
+
+  virtual task<Shares> shares(share_query what) = 0;  // a page, with `next` if there are more
+  // Lets a queue on the disk end with its last member, or now if it has none.
+  virtual void release_queue(const Share& share) = 0;
+  virtual task<bool> await_disk() = 0;  // whether it has stored all changes so far in time
+  // The candidates for provider::backlogs, on the disk. It may take any time.
+  virtual task<std::vector<operate::receiver_backlog>> backlogs() = 0;
+};
+
+// The other nodes: broker/node/providers/cluster_access.hpp.
+class cluster_provider {
+ public:
+  virtual ~cluster_provider() = default;
+  task<operate::cluster_facts> facts();  // with the `marks`
+  // Asks the API of another node. It never fails: if that node is silent, the status is 502 or 504.
+  virtual task<response> ask(std::string node, request r) = 0;
+  // Lets the cluster forget a dead node. False: no dead node has the name.
+  virtual task<bool> remove(std::string node) = 0;
+
+  // They add what this node has asked the others. Fill it before other threads use the provider.
+  std::vector<std::function<void(operate::cluster_facts&)>> marks;
+  locked_ptr<const known_features> features;
+
+ private:
+  virtual task<operate::cluster_facts> members() = 0;
+};
+
+// PostgreSQL: broker/modes/postgresql/admin/stored_state.hpp. Tasks fail with database_error().
+class database_provider {
+ public:
+  virtual ~database_provider() = default;
+  virtual Database status() const = 0;
+  virtual task<std::optional<operate::stored_client>> find_client(std::string id) = 0;
+  // Also finds a shared subscription, by "$share/name/filter".
+  virtual task<std::optional<operate::stored_client>> find_receiver(std::string name) = 0;
+  virtual task<operate::offline_page> offline_clients(operate::client_query what,
+                                                      std::string place) = 0;
   // The client IDs of a user's persistent sessions, whichever node has them: the first `most` that
   // sort after `after`.
-  std::function<void(const std::string& user, const std::string& after, size_t most,
-                     std::function<void(absl::StatusOr<std::vector<std::string>>)>)>
-      stored_sessions_of;
-};
+  virtual task<std::vector<std::string>> sessions_of(std::string user, std::string after,
+                                                     size_t most) = 0;
+  // The newest matching entries of all nodes. Instead of failing, it sets `database_error`.
+  virtual task<Audit> audit(audit_query what) = 0;
 
-// Health, statistics and the life cycle of the node.
-struct node_provider : rule_provider, queue_provider, command_provider {
+  // As in topic_provider, for the queues and all members of the cluster.
+  virtual task<Shares> shares(share_query what) = 0;
+  virtual bool has_share_queues() const = 0;
+  virtual void release_queue(const Share& share) = 0;
+  virtual task<std::vector<operate::receiver_backlog>> backlogs() = 0;
+};
+failure database_error(const absl::Status& s);  // 503
+
+// The node as a whole, and the way to its parts: broker/node/providers/node_provider.hpp.
+class provider : public timers {
+ public:
+  struct session_count {
+    uint64_t count = 0, most = 0;
+  };
+
+  virtual int64_t now_ms() const = 0;  // since the epoch
+  virtual uint64_t monotonic_ms() const = 0;
+  virtual std::string new_message_id() = 0;  // unique, also across restarts
+
+  virtual const std::string& name() const = 0;
+  virtual std::shared_ptr<const loaded_config> configuration() const = 0;  // in force
+  virtual Node status() const = 0;  // the part that the members below do not have
+  virtual session_count offline_sessions() const = 0;  // with PostgreSQL, of the cluster
+  virtual node_totals totals() const = 0;              // without rules_lag
+  virtual Topics topic_counters() const = 0;           // of topics.metrics
+  virtual std::vector<metrics::listener_numbers> listeners() const = 0;
+  virtual std::string metrics(const std::vector<rules::rule_status>& of_rules,
+                              const std::optional<operate::cluster_facts>& of_cluster) const = 0;
   // What makes the process useless, so that it should be restarted; empty: it is healthy.
-  std::function<std::vector<std::string>()> faults;
+  virtual std::vector<std::string> faults() const = 0;
   // Why the node does not take clients (starting, draining); empty: it is ready.
-  std::function<std::vector<std::string>()> not_ready;
-  std::function<std::vector<topic_facts>()> topics;  // of topics.metrics
-  // Lets the cluster forget a dead node; gives false if no dead node has the name. Null where the
-  // node is alone.
-  std::function<void(const std::string& node, std::function<void(bool)>)> remove_node;
+  virtual std::vector<std::string> not_ready() const = 0;
+
+  virtual absl::StatusOr<operate::trace_ptr> start_trace(operate::trace_request r) = 0;
+  virtual task<operate::reload_outcome> reload() = 0;  // reads the configuration again
   // The node begins to give all its clients and sessions to others. Returns whether that is over.
-  std::function<bool()> empty_node;
-  std::function<std::string(const std::vector<rules::rule_status>&,
-                            const std::optional<operate::cluster_facts>&)>
-      metrics;
-  std::shared_ptr<share_directory> shares;  // null: none are listed
+  virtual bool empty_node() = 0;
+  virtual void drain() = 0;  // begins to end the node, as SIGTERM does
+
+  client_provider* clients = nullptr;
+  topic_provider* topics = nullptr;
+  rule_provider* rules = nullptr;
+  catalog_provider* catalog = nullptr;
+  guard::bans* bans = nullptr;
+  operate::traces* traces = nullptr;
+  const operate::client_events* events = nullptr;
   const guard::monitor* load = nullptr;
-  // Reads the configuration again.
-  std::function<void(std::function<void(operate::reload_outcome)>)> reload;
-  std::function<std::vector<metrics::listener_numbers>()> listeners;
-  std::function<node_totals()> totals;  // without rules_lag
-  const std::shared_ptr<history> last_hour = std::make_shared<history>();
-  // The candidates for `backlogs`; `done` may take any time. Null in the memory mode.
-  using backlogs_done = std::function<void(absl::StatusOr<std::vector<operate::receiver_backlog>>)>;
-  std::function<void(const backlogs_done& done)> find_backlogs;
-  const std::shared_ptr<backlog_board> backlogs = std::make_shared<backlog_board>();
-  const std::shared_ptr<audit_log> changes = std::make_shared<audit_log>();
-  // The newest matching entries of all nodes. Null unless store.sessions is postgresql.
-  std::function<void(const audit_query&, const std::function<void(const absl::StatusOr<Audit>&)>&)>
-      stored_audit;
-  // Begins to end the node, as SIGTERM does.
-  std::function<void()> drain;
+
+  cluster_provider* cluster = nullptr;            // null where the node is alone
+  database_provider* database = nullptr;          // null unless store.sessions is postgresql
+  std::shared_ptr<rules::embedded_queue> queue;   // null when rules are bound to RocketMQ
+  command::service* commands = nullptr;           // null without commands.enabled
+  operate::history_recorder* recorder = nullptr;  // null: history is off
+
+  history last_hour;
+  backlog_board backlogs;
+  audit_log changes;
 };
 
-// Only for the wiring: make_routes() and broker/node.
-struct provider : node_provider,
-                  client_provider,
-                  trace_provider,
-                  retained_provider,
-                  ban_provider {};
+// Nothing if the node is alone, or too slow.
+task<std::optional<operate::cluster_facts>> cluster_if_known(provider& p);
 
 }  // namespace dunlin::api

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "broker/api/catalog_provider.hpp"
 #include "broker/api/document.hpp"
 #include "broker/api/handle_catalog.hpp"
 #include "broker/api/handle_grants.hpp"
@@ -21,8 +22,7 @@ std::string first_role(right needed) {
              : to_string(may(role::viewer, needed) ? role::viewer : role::operator_);
 }
 
-Index make_index(const std::vector<route>& all, const provider& p, const catalog_calls& calls,
-                 const identity& caller) {
+Index make_index(const std::vector<route>& all, const provider& p, const identity& caller) {
   Index index;
   for (const route& declared : all) {
     Route& listed = *index.add_routes();
@@ -32,7 +32,7 @@ Index make_index(const std::vector<route>& all, const provider& p, const catalog
     listed.set_right(to_string(declared.needs));
   }
 
-  if (calls.items()) index.add_features("catalog");
+  if (p.catalog->items()) index.add_features("catalog");
   if (p.recorder) index.add_features("history");
   if (p.cluster) index.add_features("cluster");
   if (p.commands) index.add_features("commands");
@@ -40,7 +40,7 @@ Index make_index(const std::vector<route>& all, const provider& p, const catalog
   index.add_features("rule_when_blocked");
   index.add_features("rule_conditions");
   index.add_features("device_roles");  // without it, a node of 0.9 refuses to store such a role
-  if (calls.has_external_grants()) index.add_features(external_grants_feature.name);
+  if (p.catalog->has_external_grants()) index.add_features(external_grants_feature.name);
 
   index.mutable_caller()->set_key(caller.key);
   index.mutable_caller()->set_role(to_string(caller.is));
@@ -50,32 +50,27 @@ Index make_index(const std::vector<route>& all, const provider& p, const catalog
 
 // The routes that read or change the catalog or the bans. Other nodes may use them earlier, since
 // nodes that start together fetch each other's catalog.
-void add_stored_state(router& to, const std::shared_ptr<const provider>& p,
-                      const catalog_ptr& calls) {
+void add_stored_state(router& to, provider& p) {
   router r;
   add_bans(r, p);
-  add_catalog(r, p, calls);
-  add_grants(r, p, calls);
-  add_certificates(r, calls);
-  add_user_batches(r, p, calls);
-  add_user_purge(r, p, calls);
-  add_access(r, calls);
-  add_tokens(r, calls);
-  add_rule_changes(r, p, calls);
-  add_rule_trial(r, p, calls);
-  to.add_all(std::move(r), [calls](const request& q) -> std::optional<response> {
-    if (q.from_node || calls->is_loaded()) return {};
+  add_catalog(r, p);
+  add_grants(r, p);
+  add_certificates(r, p);
+  add_user_batches(r, p);
+  add_user_purge(r, p);
+  add_access(r, p);
+  add_tokens(r, p);
+  add_rule_changes(r, p);
+  add_rule_trial(r, p);
+  to.add_all(std::move(r), [&p](const request& q) -> std::optional<failure> {
+    if (q.from_node || p.catalog->is_loaded()) return {};
     return catalog_is_loading();
   });
 }
 
 }  // namespace
 
-response catalog_is_loading() {
-  return try_again("the node is starting, and has not loaded the catalog and the bans yet");
-}
-
-router make_routes(const std::shared_ptr<const provider>& p, const catalog_ptr& calls) {
+router make_routes(provider& p) {
   router r;
   add_health(r, p);
   add_node(r, p);
@@ -89,20 +84,20 @@ router make_routes(const std::shared_ptr<const provider>& p, const catalog_ptr& 
   add_retained(r, p);
   add_shares(r, p);
   add_backlogs(r, p);
-  add_stored_state(r, p, calls);
+  add_stored_state(r, p);
   add_messages(r, p);
   add_presence(r, p);
   add_commands(r, p);
   add_manage(r, p);
   add_audit(r, p);
-  r.on_change([p](const request& q, int status) { p->changes->add(q, status, p->now_ms()); });
+  r.on_change([&p](const request& q, int status) { p.changes.add(q, status, p.now_ms()); });
 
   const auto all = std::make_shared<std::vector<route>>();  // including the two that follow
-  const auto show_index = [all, p, calls](const request& q, const respond& done) {
-    done(json_response(make_index(*all, *p, *calls, q.by)));
+  const auto show_index = [all, &p](const request& q) {
+    return respond_with(json_response(make_index(*all, p, q.by)));
   };
-  const auto show_document = [all](const request&, const respond& done) {
-    done({200, "application/json", openapi_document(*all)});
+  const auto show_document = [all](const request&) {
+    return respond_with({200, "application/json", openapi_document(*all)});
   };
   r.add("GET", "/api/v1", right::read, show_index)
       .describe<Index>("All routes, and the caller's permissions.");

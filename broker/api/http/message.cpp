@@ -80,21 +80,27 @@ bool has_too_many_fields(std::string_view form) {
   return static_cast<size_t>(std::ranges::count(form, '&')) >= form_fields_max;
 }
 
-response error_response(int status, std::string_view error, std::string_view hint) {
+failure error_response(int status, std::string_view error, std::string_view hint) {
   Error e;
   e.set_error(clean(shortened(error)));
   e.set_hint(clean(shortened(hint)));
-  return json_response(e, status);
+  return failure(json_response(e, status));
 }
 
-response count_response(uint32_t count) {
-  Done out;
-  out.set_count(count);
-  return json_response(out);
-}
-
-response node_timeout() {
+failure node_timeout() {
   return error_response(503, "the node did not respond in time", "try again");
+}
+
+failure try_again(std::string_view why) {
+  failure f = error_response(503, why, "try again");
+  f.headers.emplace_back("Retry-After", "1");
+  return f;
+}
+
+Done counted(size_t count) {
+  Done out;
+  out.set_count(static_cast<uint32_t>(count));
+  return out;
 }
 
 }  // namespace dunlin::api

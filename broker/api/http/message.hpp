@@ -1,13 +1,12 @@
-// A request and a response as handlers see them, and what a handler is. No network in here.
+// A request and a response as handlers see them. No network in here.
 //
-//   void show_time(const request& r, respond done) { done(text_response(200, "noon")); }
-// A handler calls `done` once, at once or later, from any thread. When it drops `done` instead, the
-// server responds 500. A handler that responds later can learn that its client has gone meanwhile:
+// A handler that waits can learn that its client has gone meanwhile:
 //   *r.on_hang_up = [] { stop_waiting(); };
 #pragma once
 
 #include <google/protobuf/message.h>
 
+#include <expected>
 #include <functional>
 #include <map>
 #include <memory>
@@ -37,6 +36,7 @@ struct argument {
 };
 
 struct response;
+struct failure;
 using early_response_ptr = std::shared_ptr<std::function<response()>>;
 
 struct request {
@@ -49,16 +49,16 @@ struct request {
   std::string body = {};
   identity by = {};
   bool from_node = false;  // another node has passed it on, and it is answered here
-  // The handler may set the function before it returns. The server calls it once if the client
+  // The handler may set the function before it first waits. The server calls it once if the client
   // closes the connection before the response.
   std::shared_ptr<std::function<void()>> on_hang_up = std::make_shared<std::function<void()>>();
   std::map<std::string, argument> arguments = {};  // the router fills in one for each parameter
   // Null unless the request publishes (route::publishes). The handler may set the function before
-  // it returns. If other requests need the room, the server sends its result and stops waiting.
+  // it first waits. If other requests need the room, the server sends its result and stops waiting.
   early_response_ptr early_response = {};
-  // Null unless the request publishes. A handler that copies the body calls it before it returns,
+  // Null unless the request publishes. A handler that copies the body calls it before it waits,
   // so that the limits of bodies apply to all copies together. Returns the refusal, if any.
-  std::function<std::optional<response>(uint64_t bytes)> reserve_copies = {};
+  std::function<std::optional<failure>(uint64_t bytes)> reserve_copies = {};
 
   // A parameter that was not given is empty, false, or its default number.
   const std::string& text(const char* name) const { return arguments.at(name).text; }
@@ -78,8 +78,17 @@ struct response {
   std::function<void()> undelivered = {};
 };
 
-using respond = std::function<void(response)>;
-using handler = std::function<void(const request&, respond)>;
+// The response that ends a request before its handler has a result (task.hpp): an error, or what
+// another node has responded in this one's place.
+struct failure : response {
+  explicit failure(response r) : response(std::move(r)) {}
+  // Lets a function return it in the place of its value.
+  template <class T>
+  operator std::expected<T, failure>() const {
+    return std::unexpected(*this);
+  }
+  std::string exception;  // for the log, if one has caused it
+};
 
 // Makes text safe as one part of a path or as a query's value: "a/b" becomes "a%2Fb".
 std::string percent_encode(std::string_view text);
@@ -97,9 +106,12 @@ response text_response(int status, std::string body);
 // A message of proto/api.proto as JSON.
 response json_response(const google::protobuf::Message& m, int status = 200);
 // {"error": ..., "hint": ...}: what is wrong, and what to do.
-response error_response(int status, std::string_view error, std::string_view hint = {});
-response count_response(uint32_t count);  // the message Done
-response node_timeout();                  // 503: a part of this node did not respond in time
+failure error_response(int status, std::string_view error, std::string_view hint = {});
+failure node_timeout();                   // 503: a part of this node did not respond in time
+failure try_again(std::string_view why);  // 503 with Retry-After
+
+class Done;
+Done counted(size_t count);
 
 // For error texts, which may quote a request: cuts the text after 16 KiB, and adds its size.
 std::string shortened(std::string_view text);

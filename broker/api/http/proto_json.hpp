@@ -1,7 +1,7 @@
 // Converts the messages of proto/api.proto to JSON and back.
 //
 //   Ban b;
-//   if (const auto wrong = from_json(r.body, b)) return done(error_response(400, *wrong));
+//   if (const auto wrong = from_json(r.body, b)) return error_response(400, *wrong);
 #pragma once
 
 #include <google/protobuf/message.h>

@@ -1,7 +1,5 @@
 #include "broker/api/http/route_table.hpp"
 
-#include <exception>
-
 #include "base/log.hpp"
 #include "broker/api/http/request_limits.hpp"
 
@@ -20,7 +18,10 @@ std::vector<std::string_view> split(std::string_view path) {
   }
 }
 
-response not_allowed(const request& asked, const std::set<std::string>& methods) {
+// `methods` are those that the path takes.
+response no_route(const request& asked, const std::set<std::string>& methods) {
+  if (methods.empty())
+    return error_response(404, "there is no route " + asked.path, "GET /api/v1 lists the routes");
   std::string allow;
   for (const auto& m : methods) allow += (allow.empty() ? "" : ", ") + m;
   const bool is_sdk = asked.method == "POST" && asked.path == "/";
@@ -58,12 +59,20 @@ std::optional<std::string> read_arguments(const route& declared, request& r) {
 }  // namespace
 
 route& router::add(std::string method, const std::string& pattern, right needs, handler h) {
-  entry r{{std::move(method), pattern, needs}, {}, std::move(h)};
+  entry r{{std::move(method), pattern, needs}, {}, std::move(h.run)};
+  r.request_type = h.request_type;
+  r.response_type = h.response_type;
   for (const auto p : split(pattern)) {
     const bool parameter = p.starts_with('{') && p.ends_with('}');
     r.parts.push_back({parameter, std::string(parameter ? p.substr(1, p.size() - 2) : p)});
   }
   return routes_.emplace_back(std::move(r));
+}
+
+route& router::add(std::string method, const std::string& pattern, right needs,
+                   std::function<task<response>(request)> run) {
+  return add(std::move(method), pattern, needs,
+             handler{[run = std::move(run)](const route&, request r) { return run(std::move(r)); }});
 }
 
 void router::add_all(router others, const precondition& check) {
@@ -130,40 +139,43 @@ demand router::needs(const request& r) const {
   return all;
 }
 
-void router::dispatch(request r, respond done) const {
+task<response> router::check_and_run(const entry& found, request r) {
+  for (const precondition& check : found.preconditions)
+    if (const auto refusal = check(r)) co_return *refusal;
+  if (const auto error = read_arguments(found, r))
+    co_return error_response(400, *error, found.query_hint);
+  co_return co_await found.run(found, std::move(r));
+}
+
+task<response> router::dispatch(request r) const {
   std::set<std::string> methods;
   const entry* best = find(r, methods);
-  if (best == nullptr) {
-    if (!methods.empty()) return done(not_allowed(r, methods));
-    return done(error_response(404, "there is no route " + r.path, "GET /api/v1 lists the routes"));
-  }
+  if (best == nullptr) co_return no_route(r, methods);
   const auto path = split(r.path);
   for (size_t i = 0; i < path.size(); ++i) {
     if (!best->parts[i].parameter) continue;
     auto value = percent_decode(path[i], false);
     if (!value)
-      return done(error_response(400, "a % in the path is not followed by two hex digits"));
+      co_return response(error_response(400, "a % in the path is not followed by two hex digits"));
     r.parameters[best->parts[i].text] = std::move(*value);
   }
-  if (prefers_null(r) && !r.from_node)  // the audit log below still gets the 404
-    done = [done = std::move(done)](response answer) {
-      done(answer.status == 404 ? response{200, "application/json", "null\n"} : std::move(answer));
-    };
-  if (changed_ && best->needs >= right::operate && !r.from_node)
-    done = [f = changed_, r, done = std::move(done)](response answer) {
-      f(r, answer.status);
-      done(std::move(answer));
-    };
-  try {
-    for (const precondition& check : best->preconditions)
-      if (const auto refusal = check(r)) return done(*refusal);
-    if (const auto error = read_arguments(*best, r))
-      return done(error_response(400, *error, best->query_hint));
-    best->run(r, done);
-  } catch (const std::exception& e) {
-    log::error("api_handler_failed", {{"path", r.path}, {"error", e.what()}});
-    done(error_response(500, "the request failed with an internal error"));
-  }
+  const bool hides_404 = prefers_null(r) && !r.from_node;
+  const bool is_change = changed_ && best->needs >= right::operate && !r.from_node;
+  const request noted = is_change ? r : request{.method = {}, .path = r.path};
+
+  result<response> handled = co_await attempt(check_and_run(*best, std::move(r)));
+  if (!handled && !handled.error().exception.empty())
+    log::error("api_handler_failed", {{"path", noted.path}, {"error", handled.error().exception}});
+  response& answer = handled ? *handled : handled.error();
+  if (is_change) changed_(noted, answer.status);
+  if (hides_404 && answer.status == 404) answer = {200, "application/json", "null\n"};
+  co_return std::move(answer);
+}
+
+void router::serve(request r, std::function<void(response)> done) const {
+  start(dispatch(std::move(r)), [done = std::move(done)](result<response> answer) {
+    done(std::move(answer ? *answer : answer.error()));
+  });
 }
 
 }  // namespace dunlin::api

@@ -69,7 +69,7 @@ response too_many_requests(bool long_poll) {
   return r;
 }
 
-response no_room_for_body() {
+failure no_room_for_body() {
   return error_response(503, "too many large requests are in progress",
                         "try again, or raise http.bodies_bytes_max");
 }
@@ -227,8 +227,8 @@ bool http_session::reserve_body(uint64_t bytes) {
   return true;
 }
 
-// The copies take the place of the body, which is freed when the handler returns.
-std::optional<response> http_session::reserve_copies(uint64_t bytes) {
+// The copies take the place of the body, which is freed when it has been parsed.
+std::optional<failure> http_session::reserve_copies(uint64_t bytes) {
   if (const uint64_t most = host_->limits().body_bytes_max(); bytes > most)
     return error_response(413,
                           "the copies of the message have " + std::to_string(bytes) +
@@ -388,8 +388,7 @@ void http_session::dispatch() {
     r.reserve_copies = [this](uint64_t bytes) { return reserve_copies(bytes); };
   }
   const early_response_ptr early = r.early_response;
-  host_->routes().dispatch(std::move(r),
-                           [back](response answered) { back->give(std::move(answered)); });
+  host_->routes().serve(std::move(r), [back](response answered) { back->give(std::move(answered)); });
   if (early && *early) {
     dispatched_ = std::chrono::steady_clock::now();
     respond_early_ = [early, weak = std::weak_ptr(back)] {

@@ -78,7 +78,7 @@ class http_session : public std::enable_shared_from_this<http_session> {
   void on_parse_error(error_code ec);
   std::optional<response> prepare(request& into);
   bool reserve_body(uint64_t bytes);
-  std::optional<response> reserve_copies(uint64_t bytes);
+  std::optional<failure> reserve_copies(uint64_t bytes);
   bool enter_group(const std::string& group);
   void leave_group();
   bool is_refused_page(const request& r) const;
