@@ -16,6 +16,16 @@ dunlin_library(
 )
 
 dunlin_library(
+    name = "fake_provider",
+    testonly = True,
+    hdrs = ["fake_provider.hpp"],
+    deps = [
+        "//broker/api",
+        "//broker/api/http",
+    ],
+)
+
+dunlin_library(
     name = "fake_queue",
     testonly = True,
     hdrs = ["fake_queue.hpp"],
