@@ -1,12 +1,13 @@
 // Whether a client would be allowed an operation, by the roles and users in force.
-#include "broker/api/handle_catalog.hpp"
+#include "broker/api/catalog_provider.hpp"
 #include "broker/api/http/proto_json.hpp"
+#include "broker/api/routes.hpp"
 #include "proto/api.pb.h"
 
 namespace dunlin::api {
 namespace {
 
-void decide_access(const catalog_ptr& c, const request& r, const respond& done) {
+task<AccessDecision> decide_access(provider& p, request r) {
   AccessQuestion asked;
   asked.set_user_name(r.text("userName"));
   asked.set_client_id(r.text("clientId"));
@@ -15,22 +16,20 @@ void decide_access(const catalog_ptr& c, const request& r, const respond& done) 
   asked.set_role(r.text("role"));
   asked.set_qos(static_cast<uint32_t>(r.number("qos")));
   asked.set_retain(r.is_true("retain"));
-  if (!c->decide_access) return done(error_response(503, "the node is starting"));
-  c->on_worker([c, asked, done] {
-    auto decision = c->decide_access(asked);
-    if (!decision.ok()) return done(disk_fault(decision.status()));
-    decision->set_reason(clean(decision->reason()));
-    done(json_response(*decision));
-  });
+  co_await p.catalog->on_worker();
+  auto decision = p.catalog->decide_access(asked);
+  if (!decision.ok()) co_return disk_fault(decision.status());
+  decision->set_reason(clean(decision->reason()));
+  co_return *std::move(decision);
 }
 
 bool is_action(std::string_view s) { return s == "connect" || s == "publish" || s == "subscribe"; }
 
 }  // namespace
 
-void add_access(router& r, const catalog_ptr& c) {
-  r.add("GET", "/api/v1/access", right::operate, with(c, decide_access))
-      .describe<AccessDecision>("Whether a client would be allowed an operation.")
+void add_access(router& r, provider& p) {
+  r.add("GET", "/api/v1/access", right::operate, with(p, decide_access))
+      .describe("Whether a client would be allowed an operation.")
       .query({param::text("userName").about("The user name of the client."),
               param::text("clientId").about("The client ID."),
               param::required_text("action", is_action, "must be connect, publish or subscribe")

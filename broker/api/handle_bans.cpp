@@ -34,7 +34,7 @@ void fill(const guard::ban& from, int64_t now_ms, Ban& to) {
   to.set_source(to_string(from.source));
 }
 
-response from_status(const absl::Status& s) {
+failure from_status(const absl::Status& s) {
   switch (s.code()) {
     case absl::StatusCode::kNotFound:
       return error_response(404, std::string(s.message()), "GET /api/v1/bans lists them");
@@ -78,8 +78,8 @@ std::optional<std::string> read(const Ban& in, int64_t now_ms, guard::ban& out) 
 
 // A product key calls these routes as a backend. It may change only the bans that such keys have
 // made, and replace those for flapping, which end by themselves.
-std::optional<response> protect_ban(const ban_provider& p, const request& r,
-                                    std::string_view client_id) {
+std::optional<failure> protect_ban(const provider& p, const request& r,
+                                   std::string_view client_id) {
   if (r.by.is != role::backend) return {};
   const auto b = p.bans->find({.client_id = client_id});
   if (!b || (b->source == guard::ban_source::api && b->reason == "AddCustomAuthConnectBlack") ||
@@ -89,7 +89,7 @@ std::optional<response> protect_ban(const ban_provider& p, const request& r,
                         "an operator can lift it with `dunlin bans remove`");
 }
 
-void list_bans(const ban_provider& p, const request& r, const respond& done) {
+task<Bans> list_bans(provider& p, request r) {
   const size_t most = r.number("max");
   const int64_t now = p.now_ms();
   std::vector<guard::ban> found;
@@ -107,55 +107,53 @@ void list_bans(const ban_provider& p, const request& r, const respond& done) {
     return out.next().empty();
   });
   for (const guard::ban& b : found) fill(b, now, *out.add_bans());
-  done(json_response(out));
+  co_return out;
 }
 
-void add_ban(const ban_provider& p, const request& r, const respond& done) {
-  Ban in;
-  if (const auto wrong = from_json(with_numeric_expiry(r.body), in))
-    return done(error_response(400, *wrong, ban_form));
+task<Ban> add_ban(provider& p, request r, Ban in) {
   guard::ban b;
-  if (const auto wrong = read(in, p.now_ms(), b))
-    return done(error_response(400, *wrong, ban_form));
-  if (const auto refusal = protect_ban(p, r, in.client_id())) return done(*refusal);
+  if (const auto wrong = read(in, p.now_ms(), b)) co_return error_response(400, *wrong, ban_form);
+  if (const auto refusal = protect_ban(p, r, in.client_id())) co_return *refusal;
   if (b.by.empty()) b.by = r.by.key;
   const auto normal = guard::ban_list::normal_value(b.kind, b.value);
   if (normal) b.value = *normal;
-  Ban told;
-  fill(b, b.since_ms, told);
-  p.bans->add(b, [done, told](absl::Status s) {
-    done(s.ok() ? json_response(told, 201) : from_status(s));
-  });
+  const auto stored = co_await callback<absl::Status>([&](auto& done) { p.bans->add(b, done); });
+  if (!stored.ok()) co_return from_status(stored);
+  Ban out;
+  fill(b, b.since_ms, out);
+  co_return out;
 }
 
-void remove_ban(const ban_provider& p, const request& r, const respond& done) {
-  constexpr std::pair<const char*, ban_kind> kinds[] = {{"clientId", ban_kind::client_id},
-                                                        {"userName", ban_kind::user_name},
-                                                        {"address", ban_kind::address}};
-  const std::string& name = r.parameters.at("kind");
-  if (const auto refusal = protect_ban(p, r, r.parameters.at("value"))) return done(*refusal);
-  for (const auto& [known, kind] : kinds)
-    if (name == known)
-      return p.bans->remove(kind, r.parameters.at("value"), [done](absl::Status s) {
-        done(s.ok() ? count_response(1) : from_status(s));
-      });
-  done(error_response(404, "\"" + name + "\" is not a kind of ban",
-                      "/api/v1/bans/clientId/ID, .../userName/NAME or .../address/10.0.0.0%2F8"));
+task<Done> remove_ban(provider& p, request r) {
+  static constexpr std::pair<const char*, ban_kind> kinds[] = {{"clientId", ban_kind::client_id},
+                                                               {"userName", ban_kind::user_name},
+                                                               {"address", ban_kind::address}};
+  const std::string &name = r.parameters.at("kind"), &value = r.parameters.at("value");
+  if (const auto refusal = protect_ban(p, r, value)) co_return *refusal;
+  const auto named = std::ranges::find_if(kinds, [&](const auto& k) { return name == k.first; });
+  if (named == std::end(kinds))
+    co_return error_response(
+        404, "\"" + name + "\" is not a kind of ban",
+        "/api/v1/bans/clientId/ID, .../userName/NAME or .../address/10.0.0.0%2F8");
+  const auto stored = co_await callback<absl::Status>(
+      [&](auto& done) { p.bans->remove(named->second, value, done); });
+  if (!stored.ok()) co_return from_status(stored);
+  co_return counted(1);
 }
 
 }  // namespace
 
-void add_bans(router& r, const std::shared_ptr<const ban_provider>& p) {
-  if (p->bans == nullptr) return;
+void add_bans(router& r, provider& p) {
+  if (p.bans == nullptr) return;
   r.add("GET", "/api/v1/bans", right::read, with(p, list_bans))
-      .describe<Bans>("The active bans; contains searches their values and reasons.")
+      .describe("The active bans; contains searches their values and reasons.")
       .query({param::text("contains").about("A part of the value or reason."),
               param::page_size(SIZE_MAX), param::cursor(), param::ignore_case()});
   r.add("POST", "/api/v1/bans", right::operate, with(p, add_ban))
-      .describe<Ban>("Adds a ban.", {201})
-      .body<Ban>("exactly one of clientId, userName and address");
+      .describe("Adds a ban.", {201})
+      .body("exactly one of clientId, userName and address", ban_form, with_numeric_expiry);
   r.add("DELETE", "/api/v1/bans/{kind}/{value}", right::operate, with(p, remove_ban))
-      .describe<Done>("Removes a ban.");
+      .describe("Removes a ban.");
 }
 
 }  // namespace dunlin::api

@@ -6,8 +6,9 @@
 #include "base/crypto.hpp"
 #include "base/wall_clock.hpp"
 #include "broker/access/catalog/certificates.hpp"
-#include "broker/api/handle_catalog.hpp"
+#include "broker/api/catalog_provider.hpp"
 #include "broker/api/http/proto_json.hpp"
+#include "broker/api/routes.hpp"
 #include "broker/operate/text_search.hpp"
 #include "proto/api.pb.h"
 
@@ -20,178 +21,191 @@ constexpr const char* registration_code_key = "registration/code";
 
 catalog::certificates& certificate_registry() { return catalog::certificates::of_this_node(); }
 
-// A request, on a thread that may wait for the catalog.
-struct registry_call {
-  const request& asked;
-  const catalog::store& items;
-  catalog_change& outcome;
+// A product key calls these routes as a backend. It may suspend any CA and lock out any
+// certificate, as it may ban any client ID, but it may undo only what such keys have done.
+bool by_product_key(const request& r) { return r.by.is == role::backend; }
 
-  void done(response answer) const { outcome.answer = std::move(answer); }
-  void store(catalog::Item item, const response& good) const {
-    outcome = {good, {std::move(item)}};
-  }
-  // A product key calls these routes as a backend. It may suspend any CA and lock out any
-  // certificate, as it may ban any client ID, but it may undo only what such keys have done.
-  bool by_product_key() const { return asked.by.is == role::backend; }
-  // Each of these three returns false if it has answered the request.
-  bool may_replace(const Authority& ca) const {
-    if (!by_product_key() || !ca.product_key().empty()) return true;
-    done(error_response(403, "this CA was not registered through the OpenAPI",
-                        "an administrator can renew or delete it with `dunlin ca`"));
-    return false;
-  }
-  bool may_change_suspension(const Authority& ca) const {
-    if (!by_product_key() || !ca.suspended() || ca.suspended_by_product_key()) return true;
-    done(error_response(403, "this CA was not suspended through the OpenAPI",
-                        "an administrator can resume it with `dunlin ca resume`"));
-    return false;
-  }
-  bool may_change_lockout(const std::string& key) const {
-    if (!by_product_key()) return true;
-    const auto lockout = items.find(key);
-    if (lockout.ok() && (!*lockout || (*lockout)->by_product_key())) return true;
-    done(lockout.ok()
-             ? error_response(403, "this certificate was not locked out through the OpenAPI",
-                              "an administrator can unlock it with `dunlin certificates unlock`")
-             : disk_fault(lockout.status()));
-    return false;
-  }
-  // By its ID or its serial number. Nothing: the request has been answered.
-  std::optional<Authority> find_ca(const std::string& name) const {
-    std::vector<Authority> found = certificate_registry().authorities();
-    const auto serial = catalog::normalize_serial(name);
-    std::erase_if(found,
-                  [&](const Authority& a) { return a.id() != name && a.serial() != serial; });
-    // The OpenAPI knows a CA only by its serial number, which is unique among those that it has
-    // registered.
-    const auto is_administrators = [](const Authority& a) { return a.product_key().empty(); };
-    if (by_product_key() && !std::ranges::all_of(found, is_administrators))
-      std::erase_if(found, is_administrators);
-    if (found.size() == 1) return found[0];
-    done(found.empty()
-             ? error_response(404, "there is no CA \"" + clean(name) + '"',
-                              "use the ID or serial number that `dunlin ca list` shows")
-             : error_response(409, "several CAs have this serial number", "name the CA by its ID"));
-    return {};
-  }
-  // False: the request has been answered.
-  bool add_content(catalog::Certificate& c) const {
-    const auto item =
-        items.find(catalog::key_of_certificate(catalog::certificate_kind, c.ca_id(), c.serial()));
-    if (!item.ok())
-      done(disk_fault(item.status()));
-    else if (*item)
-      catalog::describe(**item, c);
-    return item.ok();
-  }
-  // That of the path. Nothing: the request has been answered.
-  std::optional<catalog::Certificate> find_certificate(bool may_be_unknown = false) const {
-    const auto ca = find_ca(asked.parameters.at("ca"));
-    if (!ca) return {};
-    const auto serial = catalog::normalize_serial(asked.parameters.at("serial"));
-    if (!serial) {
-      done(error_response(400, "a serial number must be hexadecimal, up to 23 bytes"));
-      return {};
-    }
-    catalog::Certificate c;
-    c.set_ca_id(ca->id());
-    c.set_ca_serial(ca->serial());
-    c.set_serial(*serial);
-    c.set_locked(certificate_registry().is_locked(ca->id(), *serial));
-    if (!add_content(c)) return {};
-    if (may_be_unknown || c.locked() || !c.certificate().empty()) return c;
-    done(error_response(404, "this CA has no registered certificate " + *serial,
-                        "a certificate is registered at its first connection; to lock it out "
-                        "before that, add ?unregistered=true (--unregistered)"));
-    return {};
-  }
-};
-
-void show_registration_code(const registry_call& c) {
-  constexpr size_t code_bytes = 24;  // a common name has at most 64 characters
-  const auto found = c.items.find(registration_code_key);
-  if (!found.ok()) return c.done(disk_fault(found.status()));
-  const std::string fresh = absl::BytesToHexString(crypto::random_bytes(code_bytes));
-  catalog::RegistrationCode answer;
-  answer.set_code(*found ? (*found)->registration_code() : fresh);
-  if (*found) return c.done(json_response(answer));
-  catalog::Item item;
-  item.set_key(registration_code_key);
-  item.set_revoked(false);
-  item.set_registration_code(fresh);
-  c.store(std::move(item), json_response(answer));
+std::optional<failure> protect_suspension(const request& r, const Authority& ca) {
+  if (!by_product_key(r) || !ca.suspended() || ca.suspended_by_product_key()) return {};
+  return error_response(403, "this CA was not suspended through the OpenAPI",
+                        "an administrator can resume it with `dunlin ca resume`");
 }
 
-void list_authorities(const registry_call& c) {
+// Against a renewal or a deletion. A CA that is deleted and registered again is no longer suspended.
+std::optional<failure> protect_authority(const request& r, const Authority& ca) {
+  if (!by_product_key(r) || !ca.product_key().empty()) return protect_suspension(r, ca);
+  return error_response(403, "this CA was not registered through the OpenAPI",
+                        "an administrator can renew or delete it with `dunlin ca`");
+}
+
+std::optional<failure> protect_lockout(const request& r, const catalog::store& items,
+                                       const std::string& key) {
+  if (!by_product_key(r)) return {};
+  const auto lockout = items.find(key);
+  if (!lockout.ok()) return disk_fault(lockout.status());
+  if (!*lockout || (*lockout)->by_product_key()) return {};
+  return error_response(403, "this certificate was not locked out through the OpenAPI",
+                        "an administrator can unlock it with `dunlin certificates unlock`");
+}
+
+// By its ID or its serial number.
+result<Authority> find_ca(const request& r, const std::string& name) {
+  std::vector<Authority> found = certificate_registry().authorities();
+  const auto serial = catalog::normalize_serial(name);
+  std::erase_if(found, [&](const Authority& a) { return a.id() != name && a.serial() != serial; });
+  // The OpenAPI knows a CA only by its serial number, which is unique among those that it has
+  // registered.
+  const auto is_administrators = [](const Authority& a) { return a.product_key().empty(); };
+  if (by_product_key(r) && !std::ranges::all_of(found, is_administrators))
+    std::erase_if(found, is_administrators);
+  if (found.empty())
+    return error_response(404, "there is no CA \"" + clean(name) + '"',
+                          "use the ID or serial number that `dunlin ca list` shows");
+  if (found.size() > 1)
+    return error_response(409, "several CAs have this serial number", "name the CA by its ID");
+  return found[0];
+}
+
+std::optional<failure> add_content(const catalog::store& items, catalog::Certificate& c) {
+  const auto item =
+      items.find(catalog::key_of_certificate(catalog::certificate_kind, c.ca_id(), c.serial()));
+  if (!item.ok()) return disk_fault(item.status());
+  if (*item) catalog::describe(**item, c);
+  return {};
+}
+
+// That of the path.
+result<catalog::Certificate> find_certificate(const request& r, const catalog::store& items,
+                                              bool may_be_unknown = false) {
+  const result<Authority> ca = find_ca(r, r.parameters.at("ca"));
+  if (!ca) return ca.error();
+  const auto serial = catalog::normalize_serial(r.parameters.at("serial"));
+  if (!serial) return error_response(400, "a serial number must be hexadecimal, up to 23 bytes");
+  catalog::Certificate c;
+  c.set_ca_id(ca->id());
+  c.set_ca_serial(ca->serial());
+  c.set_serial(*serial);
+  c.set_locked(certificate_registry().is_locked(ca->id(), *serial));
+  if (const auto fault = add_content(items, c)) return *fault;
+  if (may_be_unknown || c.locked() || !c.certificate().empty()) return c;
+  return error_response(404, "this CA has no registered certificate " + *serial,
+                        "a certificate is registered at its first connection; to lock it out "
+                        "before that, add ?unregistered=true (--unregistered)");
+}
+
+// Runs as a change only if there is no code yet.
+task<catalog::RegistrationCode> show_registration_code(provider& p, request) {
+  constexpr size_t code_bytes = 24;  // a common name has at most 64 characters
+  catalog::RegistrationCode out;
+  const auto find_or_create = [&](const catalog::store& items) -> result<catalog_change> {
+    const auto found = items.find(registration_code_key);
+    if (!found.ok()) return disk_fault(found.status());
+    out.set_code(*found ? (*found)->registration_code()
+                        : absl::BytesToHexString(crypto::random_bytes(code_bytes)));
+    if (*found) return catalog_change();
+    catalog::Item item;
+    item.set_key(registration_code_key);
+    item.set_revoked(false);
+    item.set_registration_code(out.code());
+    return catalog_change{.items = {std::move(item)}};
+  };
+  const result<catalog_change> needed = find_or_create(*co_await read_catalog(p));
+  if (!needed) co_return needed.error();
+  if (!needed->items.empty()) co_await change_catalog(p, find_or_create);
+  co_return out;
+}
+
+task<catalog::Authorities> list_authorities(provider& p, request) {
+  co_await read_catalog(p);
   catalog::Authorities all;
   for (Authority& a : certificate_registry().authorities()) *all.add_authorities() = std::move(a);
-  c.done(json_response(all));
+  co_return all;
 }
 
-void register_authority(const registry_call& c) {
+// The CA of the request's body, as the catalog is to store it.
+result<Authority> admit_authority(const request& r, const catalog::store& items) {
   constexpr const char* how =
       "issue a certificate with this CA whose common name is the registration code (`dunlin ca "
       "code`), and send name, certificate and verification";
   Authority asked;
-  if (const auto wrong = from_json(c.asked.body, asked))
-    return c.done(error_response(400, *wrong, how));
-  const auto code = c.items.find(registration_code_key);
-  if (!code.ok()) return c.done(disk_fault(code.status()));
+  if (const auto wrong = from_json(r.body, asked)) return error_response(400, *wrong, how);
+  const auto code = items.find(registration_code_key);
+  if (!code.ok()) return disk_fault(code.status());
   auto ca = catalog::verify_authority(asked, code->value_or(catalog::Item()).registration_code(),
                                       wall_clock_ms());
-  if (!ca.ok()) return c.done(error_response(400, std::string(ca.status().message()), how));
+  if (!ca.ok()) return error_response(400, std::string(ca.status().message()), how);
   const auto all = certificate_registry().authorities();
   const auto before = std::ranges::find(all, ca->id(), &Authority::id);
-  if (c.by_product_key()) ca->set_product_key(clean(c.asked.by.key));
+  if (by_product_key(r)) ca->set_product_key(clean(r.by.key));
   const auto has_same_serial = [&](const Authority& a) {
     return a.serial() == ca->serial() && a.id() != ca->id();
   };
-  if (c.by_product_key() && std::ranges::any_of(all, has_same_serial))
-    return c.done(
-        error_response(409, "another CA has the serial number " + ca->serial(),
-                       "the OpenAPI names a CA by it: issue the CA certificate again with "
-                       "a random serial number, or use `dunlin ca register`"));
+  if (by_product_key(r) && std::ranges::any_of(all, has_same_serial))
+    return error_response(409, "another CA has the serial number " + ca->serial(),
+                          "the OpenAPI names a CA by it: issue the CA certificate again with "
+                          "a random serial number, or use `dunlin ca register`");
   if (before != all.end()) {  // a renewal lifts neither a suspension nor the confinement
-    if (!c.may_replace(*before) || !c.may_change_suspension(*before)) return;
+    if (const auto refusal = protect_authority(r, *before)) return *refusal;
     ca->set_suspended(before->suspended());
     ca->set_suspended_by_product_key(before->suspended_by_product_key());
     ca->set_product_key(before->product_key());
   } else if (all.size() >= certificate_registry().limits().authorities_max()) {
-    return c.done(error_response(507, "access.certificates.authorities_max is reached",
-                                 "delete a CA, or raise the limit"));
+    return error_response(507, "access.certificates.authorities_max is reached",
+                          "delete a CA, or raise the limit");
   }
-  c.store(catalog::to_item(*ca), json_response(*ca, 201));
+  return *std::move(ca);
 }
 
-void show_authority(const registry_call& c) {
-  if (const auto ca = c.find_ca(c.asked.parameters.at("ca"))) c.done(json_response(*ca));
+task<Authority> register_authority(provider& p, request r) {
+  result<Authority> ca;
+  co_await change_catalog(p, [&](const catalog::store& items) -> result<catalog_change> {
+    ca = admit_authority(r, items);
+    if (!ca) return ca.error();
+    return catalog_change{.items = {catalog::to_item(*ca)}};
+  });
+  co_return ca;
+}
+
+task<Authority> show_authority(provider& p, request r) {
+  co_await read_catalog(p);
+  co_return find_ca(r, r.parameters.at("ca"));
 }
 
 template <bool suspended>
-void set_suspended(const registry_call& c) {
-  auto ca = c.find_ca(c.asked.parameters.at("ca"));
-  if (!ca || !c.may_change_suspension(*ca)) return;
-  ca->set_suspended(suspended);
-  ca->set_suspended_by_product_key(suspended && c.by_product_key());
-  c.store(catalog::to_item(*ca), json_response(*ca));
+task<Authority> set_suspended(provider& p, request r) {
+  result<Authority> ca;
+  co_await change_catalog(p, [&](const catalog::store&) -> result<catalog_change> {
+    ca = find_ca(r, r.parameters.at("ca"));
+    if (!ca) return ca.error();
+    if (const auto refusal = protect_suspension(r, *ca)) return *refusal;
+    ca->set_suspended(suspended);
+    ca->set_suspended_by_product_key(suspended && by_product_key(r));
+    return catalog_change{.items = {catalog::to_item(*ca)}};
+  });
+  co_return ca;
 }
-
-constexpr int batch_is_done = 202;  // never sent: the request runs again
 
 // Its registrations go in batches, and the CA last, so a request that fails can be repeated. Its
 // lock-outs stay, in case it is registered again.
-void delete_authority(const registry_call& c) {
+task<Done> delete_authority(provider& p, request r) {
   constexpr size_t batch = 20'000;
-  const auto ca = c.find_ca(c.asked.parameters.at("ca"));
-  // A CA that is deleted and registered again is no longer suspended.
-  if (!ca || !c.may_replace(*ca) || !c.may_change_suspension(*ca)) return;
-  const auto page = certificate_registry().list({.ca_id = ca->id(), .most = batch}, 0);
-  for (const auto& one : page.certificates())
-    c.outcome.items.emplace_back().set_key(
-        catalog::key_of_certificate(catalog::certificate_kind, ca->id(), one.serial()));
-  if (!page.next().empty()) return c.done(text_response(batch_is_done, ""));
-  c.outcome.items.emplace_back().set_key(std::string(catalog::authority_kind) + ca->id());
-  c.done(count_response(1));
+  bool is_last = false;
+  const auto delete_batch = [&](const catalog::store&) -> result<catalog_change> {
+    const result<Authority> ca = find_ca(r, r.parameters.at("ca"));
+    if (!ca) return ca.error();
+    if (const auto refusal = protect_authority(r, *ca)) return *refusal;
+    const auto page = certificate_registry().list({.ca_id = ca->id(), .most = batch}, 0);
+    catalog_change change;
+    for (const auto& one : page.certificates())
+      change.items.emplace_back().set_key(
+          catalog::key_of_certificate(catalog::certificate_kind, ca->id(), one.serial()));
+    is_last = page.next().empty();
+    if (is_last)
+      change.items.emplace_back().set_key(std::string(catalog::authority_kind) + ca->id());
+    return change;
+  };
+  while (!is_last) co_await change_catalog(p, delete_batch);
+  co_return counted(1);
 }
 
 // Those of the next certificates whose serial number or subject contains `part`.
@@ -223,102 +237,91 @@ absl::StatusOr<catalog::Certificates> search_certificates(const catalog::store& 
   return page;
 }
 
-void list_certificates(const registry_call& c) {
-  const std::string &ca_name = c.asked.text("ca"), &part = c.asked.text("contains");
-  catalog::certificates::query q{.from = c.asked.text("from"),
-                                 .locked = c.asked.boolean("locked"),
-                                 .expiring = c.asked.is_true("expiring"),
-                                 .skip = c.asked.number("skip"),
-                                 .most = c.asked.number("max")};
-  if (const uint64_t within_ms = c.asked.number("expiresWithin"))
+task<catalog::Certificates> list_certificates(provider& p, request r) {
+  const catalog::store* items = co_await read_catalog(p);
+  const std::string &ca_name = r.text("ca"), &part = r.text("contains");
+  catalog::certificates::query q{.from = r.text("from"),
+                                 .locked = r.boolean("locked"),
+                                 .expiring = r.is_true("expiring"),
+                                 .skip = r.number("skip"),
+                                 .most = r.number("max")};
+  if (const uint64_t within_ms = r.number("expiresWithin"))
     q.expires_before_ms = wall_clock_ms() + static_cast<int64_t>(within_ms);
   if (!ca_name.empty()) {
-    const auto ca = c.find_ca(ca_name);
-    if (!ca) return;
+    const result<Authority> ca = find_ca(r, ca_name);
+    if (!ca) co_return ca.error();
     q.ca_id = ca->id();
   }
   auto page =
       part.empty()
           ? absl::StatusOr<catalog::Certificates>(certificate_registry().list(q, wall_clock_ms()))
-          : search_certificates(c.items, q, part, c.asked.is_true("ignoreCase"));
-  if (!page.ok()) return c.done(disk_fault(page.status()));
+          : search_certificates(*items, q, part, r.is_true("ignoreCase"));
+  if (!page.ok()) co_return disk_fault(page.status());
   for (auto& one : *page->mutable_certificates())
-    if (!c.add_content(one)) return;
-  c.done(json_response(*page));
+    if (const auto fault = add_content(*items, one)) co_return *fault;
+  co_return *std::move(page);
 }
 
-void show_certificate(const registry_call& c) {
-  if (const auto found = c.find_certificate()) c.done(json_response(*found));
+task<catalog::Certificate> show_certificate(provider& p, request r) {
+  const catalog::store* items = co_await read_catalog(p);
+  co_return find_certificate(r, *items);
 }
 
-void delete_certificate(const registry_call& c) {
-  const auto found = c.find_certificate();
-  if (!found) return;
-  catalog::Item removal;
-  removal.set_key(
-      catalog::key_of_certificate(catalog::certificate_kind, found->ca_id(), found->serial()));
-  c.store(std::move(removal), count_response(1));
+task<Done> delete_certificate(provider& p, request r) {
+  co_await change_catalog(p, [&](const catalog::store& items) -> result<catalog_change> {
+    const auto found = find_certificate(r, items);
+    if (!found) return found.error();
+    catalog_change change;
+    change.items.emplace_back().set_key(
+        catalog::key_of_certificate(catalog::certificate_kind, found->ca_id(), found->serial()));
+    return change;
+  });
+  co_return counted(1);
 }
 
 template <bool locked>
-void set_locked(const registry_call& c) {
-  const bool may_be_unknown = locked && c.asked.is_true("unregistered");
-  auto found = c.find_certificate(may_be_unknown);
-  if (!found) return;
-  catalog::Item item;
-  item.set_key(catalog::key_of_certificate(catalog::lockout_kind, found->ca_id(), found->serial()));
-  if (!c.may_change_lockout(item.key())) return;
-  if (locked) item.set_revoked(true);
-  item.set_by_product_key(locked && c.by_product_key());
-  found->set_locked(locked);
-  c.store(std::move(item), json_response(*found));
-}
-
-// A GET runs as a change only if it has something to write.
-void serve_registry(const catalog_ptr& c, const request& q, const respond& done,
-                    void (*run)(const registry_call&)) {
-  const auto edit = [q, run](const catalog::store& items) {
-    catalog_change outcome;
-    run({q, items, outcome});
-    return outcome;
-  };
-  const auto committed = [c, q, done, run](const response& answer) {
-    answer.status == batch_is_done ? serve_registry(c, q, done, run) : done(answer);
-  };
-  if (q.method != "GET" && q.method != "HEAD") return change_catalog(c, committed, edit);
-  with_catalog(c, done, [c, edit, done](const catalog::store& items) {
-    const catalog_change read = edit(items);
-    read.items.empty() ? done(read.answer) : change_catalog(c, done, edit);
+task<catalog::Certificate> set_locked(provider& p, request r) {
+  const bool may_be_unknown = locked && r.is_true("unregistered");
+  result<catalog::Certificate> found;
+  co_await change_catalog(p, [&](const catalog::store& items) -> result<catalog_change> {
+    found = find_certificate(r, items, may_be_unknown);
+    if (!found) return found.error();
+    catalog::Item item;
+    item.set_key(
+        catalog::key_of_certificate(catalog::lockout_kind, found->ca_id(), found->serial()));
+    if (const auto refusal = protect_lockout(r, items, item.key())) return *refusal;
+    if (locked) item.set_revoked(true);
+    item.set_by_product_key(locked && by_product_key(r));
+    found->set_locked(locked);
+    return catalog_change{.items = {std::move(item)}};
   });
+  co_return found;
 }
 
 }  // namespace
 
-void add_certificates(router& to, const catalog_ptr& c) {
+void add_certificates(router& to, provider& p) {
   constexpr uint64_t century_ms = 100ull * 365 * 86'400'000;
-  const auto serve = [&c](void (*run)(const registry_call&)) -> handler {
-    return [c, run](const request& q, const respond& done) { serve_registry(c, q, done, run); };
-  };
   router r;
   r.add("GET", "/api/v1/authorities/registration-code", right::administer,
-        serve(show_registration_code))
-      .describe<catalog::RegistrationCode>("The common name that proves the possession of a CA.");
-  r.add("GET", "/api/v1/authorities", right::administer, serve(list_authorities))
-      .describe<catalog::Authorities>("The registered CAs.");
-  r.add("POST", "/api/v1/authorities", right::administer, serve(register_authority))
-      .describe<catalog::Authority>("Registers a CA, or its renewed certificate.", {201})
-      .body<catalog::Authority>("name, certificate and verification");
-  r.add("GET", "/api/v1/authorities/{ca}", right::administer, serve(show_authority))
-      .describe<catalog::Authority>("One CA, by its ID or serial number.");
-  r.add("DELETE", "/api/v1/authorities/{ca}", right::administer, serve(delete_authority))
-      .describe<Done>("Deletes a CA, and disconnects its devices.");
-  r.add("POST", "/api/v1/authorities/{ca}/suspend", right::administer, serve(set_suspended<true>))
-      .describe<catalog::Authority>("Suspends a CA, and disconnects its devices.");
-  r.add("POST", "/api/v1/authorities/{ca}/resume", right::administer, serve(set_suspended<false>))
-      .describe<catalog::Authority>("Lifts the suspension of a CA.");
+        with(p, show_registration_code))
+      .describe("The common name that proves the possession of a CA.");
+  r.add("GET", "/api/v1/authorities", right::administer, with(p, list_authorities))
+      .describe("The registered CAs.");
+  r.add("POST", "/api/v1/authorities", right::administer, with(p, register_authority))
+      .describe("Registers a CA, or its renewed certificate.", {201})
+      .unparsed_body<catalog::Authority>("name, certificate and verification");
+  r.add("GET", "/api/v1/authorities/{ca}", right::administer, with(p, show_authority))
+      .describe("One CA, by its ID or serial number.");
+  r.add("DELETE", "/api/v1/authorities/{ca}", right::administer, with(p, delete_authority))
+      .describe("Deletes a CA, and disconnects its devices.");
+  r.add("POST", "/api/v1/authorities/{ca}/suspend", right::administer, with(p, set_suspended<true>))
+      .describe("Suspends a CA, and disconnects its devices.");
+  r.add("POST", "/api/v1/authorities/{ca}/resume", right::administer, with(p, set_suspended<false>))
+      .describe("Lifts the suspension of a CA.");
 
-  r.add("GET", "/api/v1/certificates", right::administer, serve(list_certificates))
-      .describe<catalog::Certificates>(
+  r.add("GET", "/api/v1/certificates", right::administer, with(p, list_certificates))
+      .describe(
           "Device certificates. contains searches subjects and serial numbers, and does not affect "
           "total.")
       .query({param::text("ca").about("The ID or serial number of the issuing CA."),
@@ -330,22 +333,22 @@ void add_certificates(router& to, const catalog_ptr& c) {
               param::cursor(),
               param::number("skip", 0, 0, UINT32_MAX).about("The number of certificates to omit."),
               param::page_size(), param::ignore_case()});
-  r.add("GET", "/api/v1/certificates/{ca}/{serial}", right::administer, serve(show_certificate))
-      .describe<catalog::Certificate>("One device certificate.");
+  r.add("GET", "/api/v1/certificates/{ca}/{serial}", right::administer, with(p, show_certificate))
+      .describe("One device certificate.");
   r.add("DELETE", "/api/v1/certificates/{ca}/{serial}", right::administer,
-        serve(delete_certificate))
-      .describe<Done>("Deletes a registration. A lock-out stays.");
+        with(p, delete_certificate))
+      .describe("Deletes a registration. A lock-out stays.");
   r.add("POST", "/api/v1/certificates/{ca}/{serial}/lock", right::administer,
-        serve(set_locked<true>))
-      .describe<catalog::Certificate>("Locks a certificate out, and disconnects it.")
+        with(p, set_locked<true>))
+      .describe("Locks a certificate out, and disconnects it.")
       .query({param::boolean("unregistered").about("Also accepts an unregistered serial number.")});
   r.add("POST", "/api/v1/certificates/{ca}/{serial}/unlock", right::administer,
-        serve(set_locked<false>))
-      .describe<catalog::Certificate>("Lifts a lock-out.")
+        with(p, set_locked<false>))
+      .describe("Lifts a lock-out.")
       .query({});
 
-  to.add_all(std::move(r), [c](const request&) -> std::optional<response> {
-    if (c->items()) return {};
+  to.add_all(std::move(r), [&p](const request&) -> std::optional<failure> {
+    if (p.catalog->items()) return {};
     return error_response(409, "this node has no certificate registry",
                           "set tls.registry of a listener, and reload");
   });

@@ -1,5 +1,6 @@
 #include "broker/api/handle_devices.hpp"
 
+#include <ranges>
 #include <set>
 
 #include "base/control_characters.hpp"
@@ -11,12 +12,13 @@
 namespace dunlin::api {
 namespace {
 
-response refuse_device(int status, const catalog::Device& d, const std::string& why) {
+failure refuse_device(int status, const catalog::Device& d, const std::string& why) {
   return error_response(status, "device \"" + clean(d.client_id()) + "\": " + why);
 }
 
 // The key stays when the secret changes: the device's session belongs to it.
-catalog_change renew_device(catalog::Device d, const catalog::store& items) {
+result<catalog_change> renew_device(catalog::Device d, const catalog::store& items,
+                                    catalog::Device& shown) {
   const auto found = items.find("device/" + d.client_id());
   if (!found.ok()) return disk_fault(found.status());
   if (d.key().empty()) d.set_key(*found ? (*found)->device().key() : "DC." + make_secret());
@@ -25,12 +27,13 @@ catalog_change renew_device(catalog::Device d, const catalog::store& items) {
     return error_response(400, fault, device_form);
   const auto item = replace_device(found->value_or(catalog::Item()), d, wall_clock_ms());
   if (!item.ok()) return refuse_device(409, d, std::string(item.status().message()));
-  return {json_response(item->device(), 201), {*item}};
+  shown = item->device();
+  return catalog_change{.items = {*item}};
 }
 
 // Nothing: the node can take all of them.
-std::optional<response> check_devices(const catalog::Devices& batch,
-                                      const access::product_keys& product) {
+std::optional<failure> check_devices(const catalog::Devices& batch,
+                                     const access::product_keys& product) {
   std::set<std::string_view> ids;
   for (const catalog::Device& d : batch.devices()) {
     if (!product.device_role(d.role())) return unknown_role(d.role());
@@ -43,10 +46,11 @@ std::optional<response> check_devices(const catalog::Devices& batch,
 }
 
 // A credential keeps what the batch leaves out. An unchanged secret disconnects nobody.
-catalog_change merge_devices(const catalog::Devices& batch, const catalog::store& items) {
+result<catalog_change> merge_devices(const catalog::Devices& batch, const catalog::store& items,
+                                     catalog::ImportResult& report) {
   const int64_t now_ms = wall_clock_ms();
-  catalog::ImportResult result;
-  std::vector<catalog::Item> changed;
+  report.Clear();
+  catalog_change change;
   for (catalog::Device d : batch.devices()) {
     const auto found = items.find("device/" + d.client_id());
     if (!found.ok()) return disk_fault(found.status());
@@ -62,46 +66,52 @@ catalog_change merge_devices(const catalog::Devices& batch, const catalog::store
         keeps_secrets ? with_role_of(d, before) : replace_device(before, d, now_ms);
     if (!item.ok()) return refuse_device(409, d, std::string(item.status().message()));
     if (item->device().SerializeAsString() == old.SerializeAsString()) {
-      result.set_unchanged(result.unchanged() + 1);
+      report.set_unchanged(report.unchanged() + 1);
       continue;
     }
-    *found ? result.set_changed(result.changed() + 1) : result.set_added(result.added() + 1);
-    changed.push_back(*std::move(item));
+    if (*found)
+      report.set_changed(report.changed() + 1);
+    else
+      report.set_added(report.added() + 1);
+    change.items.push_back(*std::move(item));
   }
-  return {json_response(result), std::move(changed)};
+  return change;
 }
 
 }  // namespace
 
-void put_device(const catalog_ptr& c, const request& r, const respond& done) {
-  const auto product = c->product();
-  if (!product) return done(no_catalog());
-  catalog::Device d;
-  if (const auto wrong = from_json(r.body, d))
-    return done(error_response(400, *wrong, device_form));
-  if (!product->device_role(d.role())) return done(unknown_role(d.role()));
-  change_item(c, "device/" + d.client_id(), done,
-              [d](const catalog::store& items) { return renew_device(d, items); });
+task<catalog::Device> put_device(provider& p, request, catalog::Device in) {
+  const auto product = p.catalog->product();
+  if (!product) co_return no_catalog();
+  if (!product->device_role(in.role())) co_return unknown_role(in.role());
+  catalog::Device out;
+  co_await change_item(p, "device/" + in.client_id(),
+                       [&](const catalog::store& items) { return renew_device(in, items, out); });
+  co_return out;
 }
 
-void import_devices(const std::shared_ptr<const provider>& p, const catalog_ptr& c,
-                    const request& r, const respond& done) {
-  const auto product = c->product();
-  if (!product) return done(no_catalog());
-  with_catalog(c, done, [p, c, product, r, done](const catalog::store& items) {
-    const auto batch = std::make_shared<catalog::Devices>();
-    if (const auto wrong = from_json(r.body, *batch))
-      return done(error_response(
-          400, *wrong, R"(send {"devices": [{"clientId": "ID", "key": "K", "secret": "S"}]})"));
-    if (const auto refusal = check_devices(*batch, *product)) return done(*refusal);
-    std::vector<std::string_view> ids;
-    for (const catalog::Device& d : batch->devices()) ids.emplace_back(d.client_id());
-    const bool dry_run = r.is_true("dryRun");
-    const respond audit = with_audit_of_batch(p, r, dry_run, "device", ids, done);
-    const auto edit = [batch](const catalog::store& now) { return merge_devices(*batch, now); };
-    if (dry_run) return audit(edit(items).answer);
-    change_catalog(c, audit, edit);
-  });
+task<catalog::ImportResult> import_devices(provider& p, request r) {
+  const auto product = p.catalog->product();
+  if (!product) co_return no_catalog();
+  const catalog::store* items = co_await read_catalog(p);
+  catalog::Devices batch;
+  if (const auto wrong = from_json(r.body, batch))
+    co_return error_response(
+        400, *wrong, R"(send {"devices": [{"clientId": "ID", "key": "K", "secret": "S"}]})");
+  std::string().swap(r.body);
+  if (const auto refusal = check_devices(batch, *product)) co_return *refusal;
+  const bool dry_run = r.is_true("dryRun");
+  const auto ids = batch.devices() | std::views::transform(&catalog::Device::client_id);
+  const std::string subject = subject_of_import(dry_run, "device", {ids.begin(), ids.end()});
+
+  catalog::ImportResult report;
+  const auto merge = [&](const catalog::store& now) { return merge_devices(batch, now, report); };
+  if (!dry_run)
+    co_await change_catalog(p, merge);
+  else if (const auto tried = merge(*items); !tried)
+    co_return tried.error();
+  p.changes.add(r, 200, p.now_ms(), subject);
+  co_return report;
 }
 
 }  // namespace dunlin::api

@@ -1,16 +1,13 @@
 // The routes that write device credentials, one or many at a time.
 #pragma once
 
-#include <memory>
-
 #include "broker/api/handle_catalog.hpp"
 
 namespace dunlin::api {
 
 inline constexpr const char* device_form = R"(send {"clientId": "GID_lamps@@@lamp1"})";
 
-void put_device(const catalog_ptr& c, const request& r, const respond& done);
-void import_devices(const std::shared_ptr<const provider>& p, const catalog_ptr& c,
-                    const request& r, const respond& done);
+task<catalog::Device> put_device(provider& p, request r, catalog::Device in);
+task<catalog::ImportResult> import_devices(provider& p, request r);  // parses the body on a worker
 
 }  // namespace dunlin::api

@@ -6,7 +6,9 @@
 #include <functional>
 
 #include "broker/access/catalog/external_grants.hpp"
+#include "broker/api/catalog_provider.hpp"
 #include "broker/api/http/proto_json.hpp"
+#include "broker/api/routes.hpp"
 #include "broker/mqtt/compare_filters.hpp"
 #include "proto/api.pb.h"
 
@@ -32,7 +34,7 @@ const char* why_not_for_key(const identity& who, const Right& g) {
   return nullptr;
 }
 
-response refuse_grant(const identity& who, const Right& g, const char* why) {
+failure refuse_grant(const identity& who, const Right& g, const char* why) {
   return error_response(
       403, "the key \"" + who.key + "\" may not manage the grant \"" + g.filter() + "\": " + why,
       "see `grants` of the key in http.keys, or use a key whose role is admin");
@@ -46,23 +48,22 @@ auto find_grant(catalog::Grants& all, const Right& like) {
 }
 
 struct grantee {
-  std::optional<catalog::Item> user;  // none: it is an external user
-  catalog::Grants grants;
+  std::optional<catalog::Item> user = {};  // none: it is an external user
+  catalog::Grants grants = {};
 };
 
-// Nothing: `to` has the name's grants. A custom identity, which any product key can create, does
-// not hide an external user.
-std::optional<response> find_grantee(const catalog_calls& c, const catalog::store& items,
-                                     const std::string& name, bool may_be_external, grantee& to) {
-  if (c.is_configured_user && c.is_configured_user(name))
+// A custom identity, which any product key can create, does not hide an external user.
+result<grantee> find_grantee(const catalog_provider& c, const catalog::store& items,
+                             const std::string& name, bool may_be_external) {
+  if (c.is_configured_user(name))
     return error_response(409, '"' + name + "\" is a user of access.users, which has no grants",
                           "change its role, or move it to the catalog with `dunlin users add`");
   auto found = items.find("user/" + name);
   if (!found.ok()) return disk_fault(found.status());
   if (*found && (*found)->user().sign_mode().empty()) {
-    *to.grants.mutable_grants() = (*found)->user().grants();
-    to.user = std::move(*found);
-    return {};
+    grantee g{.user = std::move(*found)};
+    *g.grants.mutable_grants() = g.user->user().grants();
+    return g;
   }
   if (!may_be_external && *found)
     return error_response(409, '"' + name + "\" is a custom identity, which has no grants");
@@ -73,8 +74,7 @@ std::optional<response> find_grantee(const catalog_calls& c, const catalog::stor
     return error_response(400, fault);
   auto grants = catalog::find_external_grants(items, name);
   if (!grants.ok()) return disk_fault(grants.status());
-  to.grants = std::move(*grants);
-  return {};
+  return grantee{.grants = std::move(*grants)};
 }
 
 catalog::Item item_of_grantee(const std::string& name, grantee g) {
@@ -84,94 +84,100 @@ catalog::Item item_of_grantee(const std::string& name, grantee g) {
   return std::move(*g.user);
 }
 
-// `edit` changes the grants in place. The item is written if they differ afterwards. The changes of
-// a name's external grants queue with those of its user.
-void change_grants(const catalog_ptr& c, const std::string& name, bool may_be_external,
-                   const respond& done, const std::function<response(catalog::Grants&)>& edit) {
-  change_item(c, "user/" + name, done, [=](const catalog::store& items) -> catalog_change {
-    grantee g;
-    if (const auto refusal = find_grantee(*c, items, name, may_be_external, g)) return *refusal;
-    const std::string before = g.grants.SerializeAsString();
-    const response answer = edit(g.grants);
-    if (g.grants.SerializeAsString() == before) return answer;
-    return {answer, {item_of_grantee(name, std::move(g))}};
+// `edit` changes the grants in place, or refuses. The item is written if they differ afterwards. The
+// changes of a name's external grants queue with those of its user.
+task<> change_grants(provider& p, std::string name, bool may_be_external,
+                     std::function<std::optional<failure>(catalog::Grants&)> edit) {
+  const std::string key = "user/" + name;
+  co_await change_item(p, key, [&](const catalog::store& items) -> result<catalog_change> {
+    result<grantee> g = find_grantee(*p.catalog, items, name, may_be_external);
+    if (!g) return g.error();
+    const std::string before = g->grants.SerializeAsString();
+    if (const auto refusal = edit(g->grants)) return *refusal;
+    if (g->grants.SerializeAsString() == before) return catalog_change();
+    return catalog_change{.items = {item_of_grantee(name, *std::move(g))}};
   });
 }
 
-response put_grant(const identity& who, const Right& wanted, catalog::Grants& all) {
+std::optional<failure> put_grant(const identity& who, const Right& wanted, catalog::Grants& all) {
   if (const auto there = find_grant(all, wanted); there != all.mutable_grants()->end()) {
     if (const char* why = why_not_for_key(who, *there)) return refuse_grant(who, *there, why);
     *there = wanted;
-    return json_response(wanted, 201);
+    return {};
   }
   if (all.grants_size() >= catalog::grants_max)
     return error_response(507,
                           "the user has " + std::to_string(catalog::grants_max) + " grants already",
                           "remove some, or replace several with one that has a wildcard");
   *all.add_grants() = wanted;
-  return json_response(wanted, 201);
+  return {};
 }
 
-void add_grant(const std::shared_ptr<const cluster_provider>& p, const catalog_ptr& c,
-               const request& r, const respond& done) {
+std::optional<failure> erase_grant(const identity& who, const Right& like, catalog::Grants& all) {
+  const auto there = find_grant(all, like);
+  if (there == all.mutable_grants()->end())
+    return error_response(404, "the user has no such grant for \"" + like.filter() + '"',
+                          "`dunlin users show` lists its grants");
+  if (const char* why = why_not_for_key(who, *there)) return refuse_grant(who, *there, why);
+  all.mutable_grants()->erase(there);
+  return {};
+}
+
+task<bool> is_external_grantee(provider& p, std::string name) {
+  const catalog::store* items = co_await read_catalog(p);
+  const result<grantee> g = find_grantee(*p.catalog, *items, name, true);
+  if (!g) co_return g.error();
+  co_return !g->user;
+}
+
+task<Right> add_grant(provider& p, request r, Right in) {
   catalog::User alone;
   Right& wanted = *alone.add_grants();
-  if (const auto wrong = from_json(r.body, wanted))
-    return done(error_response(400, *wrong, grant_form));
+  wanted = std::move(in);
   if (const std::string fault = fault_of_rights(alone); !fault.empty())
-    return done(error_response(400, fault, grant_form));
+    co_return error_response(400, fault, grant_form);
   if (wanted.allow().empty() && wanted.deny().empty()) wanted.set_allow("all");
-  if (const char* why = why_not_for_key(r.by, wanted)) return done(refuse_grant(r.by, wanted, why));
-  const std::string name = r.parameters.at("name");
-  const auto add = [c, name, done, wanted, who = r.by](bool may_be_external) {
-    change_grants(c, name, may_be_external, done,
-                  [who, wanted](catalog::Grants& all) { return put_grant(who, wanted, all); });
-  };
-  const bool has_external = c->has_external_grants();
-  if (!has_external || !p->cluster) return add(has_external);
-  // Every node applies the grants of a catalog user, so only the others depend on its version.
-  with_catalog(c, done, [p, c, name, done, add](const catalog::store& items) {
-    grantee g;
-    if (const auto refusal = find_grantee(*c, items, name, true, g)) return done(*refusal);
-    if (g.user) return add(false);
-    when_all_nodes_have({external_grants_feature}, p, done, [add] { add(true); });
-  });
+  if (const char* why = why_not_for_key(r.by, wanted)) co_return refuse_grant(r.by, wanted, why);
+  const std::string& name = r.parameters.at("name");
+  bool may_be_external = p.catalog->has_external_grants();
+  if (may_be_external && p.cluster) {
+    // Every node applies the grants of a catalog user, so only the others depend on its version.
+    may_be_external = co_await is_external_grantee(p, name);
+    if (may_be_external) co_await require_of_all_nodes(p, {external_grants_feature});
+  }
+  co_await change_grants(p, name, may_be_external,
+                         [&](catalog::Grants& all) { return put_grant(r.by, wanted, all); });
+  co_return wanted;
 }
 
-void remove_grant(const catalog_ptr& c, const request& r, const respond& done) {
+task<Done> remove_grant(provider& p, request r) {
   Right like;
   like.set_filter(clean(r.text("filter")));
-  r.is_true("deny") ? like.set_deny("all") : like.set_allow("subscribe");
-  if (const char* why = why_not_for_key(r.by, like)) return done(refuse_grant(r.by, like, why));
-  const auto remove = [like, who = r.by](catalog::Grants& all) {
-    const auto there = find_grant(all, like);
-    if (there == all.mutable_grants()->end())
-      return error_response(404, "the user has no such grant for \"" + like.filter() + '"',
-                            "`dunlin users show` lists its grants");
-    if (const char* why = why_not_for_key(who, *there)) return refuse_grant(who, *there, why);
-    all.mutable_grants()->erase(there);
-    return count_response(1);
-  };
-  change_grants(c, r.parameters.at("name"), c->has_external_grants(), done, remove);
+  if (r.is_true("deny"))
+    like.set_deny("all");
+  else
+    like.set_allow("subscribe");
+  if (const char* why = why_not_for_key(r.by, like)) co_return refuse_grant(r.by, like, why);
+  co_await change_grants(p, r.parameters.at("name"), p.catalog->has_external_grants(),
+                         [&](catalog::Grants& all) { return erase_grant(r.by, like, all); });
+  co_return counted(1);
 }
 
-void list_grants(const catalog_ptr& c, const request& r, const respond& done) {
-  with_catalog(
-      c, done, [c, name = r.parameters.at("name"), who = r.by, done](const catalog::store& items) {
-        grantee found;
-        if (const auto refusal = find_grantee(*c, items, name, c->has_external_grants(), found))
-          return done(*refusal);
-        catalog::Grants out;
-        for (const Right& g : found.grants.grants())
-          if (!why_not_for_key(who, g)) *out.add_grants() = g;
-        done(json_response(out));
-      });
+task<catalog::Grants> list_grants(provider& p, request r) {
+  const catalog::store* items = co_await read_catalog(p);
+  const result<grantee> found =
+      find_grantee(*p.catalog, *items, r.parameters.at("name"), p.catalog->has_external_grants());
+  if (!found) co_return found.error();
+  catalog::Grants out;
+  for (const Right& g : found->grants.grants())
+    if (!why_not_for_key(r.by, g)) *out.add_grants() = g;
+  co_return out;
 }
 
 }  // namespace
 
-void watch_external_grants(const std::shared_ptr<node_provider>& p, const catalog_ptr& c) {
-  const auto in_use = [c]() -> feature_list {
+void watch_external_grants(provider& p) {
+  const auto in_use = [c = p.catalog]() -> feature_list {
     if (!c->has_external_grants() || !c->items()) return {};
     const catalog::Sums sums = c->items()->sums();
     for (const catalog::Sum& s : sums.groups())
@@ -181,15 +187,15 @@ void watch_external_grants(const std::shared_ptr<node_provider>& p, const catalo
   watch_features(p, in_use, &operate::member_facts::lacks_grants);
 }
 
-void add_grants(router& r, const std::shared_ptr<const cluster_provider>& p, const catalog_ptr& c) {
+void add_grants(router& r, provider& p) {
   const auto is_not_empty = [](std::string_view s) { return !s.empty(); };
-  r.add("GET", "/api/v1/users/{name}/grants", right::grant, with(c, list_grants))
-      .describe<catalog::Grants>("The grants of a user that the caller may manage.");
-  r.add("POST", "/api/v1/users/{name}/grants", right::grant, std::bind_front(add_grant, p, c))
-      .describe<catalog::Right>("Adds a grant, or changes what it allows or denies.", {201})
-      .body<catalog::Right>("filter");
-  r.add("DELETE", "/api/v1/users/{name}/grants", right::grant, with(c, remove_grant))
-      .describe<Done>("Removes a grant.")
+  r.add("GET", "/api/v1/users/{name}/grants", right::grant, with(p, list_grants))
+      .describe("The grants of a user that the caller may manage.");
+  r.add("POST", "/api/v1/users/{name}/grants", right::grant, with(p, add_grant))
+      .describe("Adds a grant, or changes what it allows or denies.", {201})
+      .body("filter", grant_form);
+  r.add("DELETE", "/api/v1/users/{name}/grants", right::grant, with(p, remove_grant))
+      .describe("Removes a grant.")
       .query({param::required_text("filter", is_not_empty, "is missing")
                   .about("The topic filter of the grant."),
               param::boolean("deny").about("Selects the grant that denies.")});

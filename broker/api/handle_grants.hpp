@@ -1,9 +1,6 @@
-// The routes of grants, and what keeps those of external users from nodes that would ignore them.
+// What keeps the grants of external users from nodes that would ignore them.
 #pragma once
 
-#include <memory>
-
-#include "broker/api/handle_catalog.hpp"
 #include "broker/api/node_features.hpp"
 
 namespace dunlin::api {
@@ -13,9 +10,7 @@ inline constexpr node_feature external_grants_feature{
     "external_grants", "apply the grants and denials of external users",
     "set access.external_grants on the nodes that lack it", "lacks access.external_grants"};
 
-void add_grants(router& r, const std::shared_ptr<const cluster_provider>& p, const catalog_ptr& c);
-
 // Fills in member_facts::lacks_grants while the catalog has external grants. As watch_nodes().
-void watch_external_grants(const std::shared_ptr<node_provider>& p, const catalog_ptr& c);
+void watch_external_grants(provider& p);
 
 }  // namespace dunlin::api

@@ -1,41 +1,33 @@
 // Purges a former user (broker/access/catalog/former_users.hpp) before the API gives its name to
 // a user with another password.
 //
-//   later_users::change(p, c, done, [](const auto& later, const respond& r) { ... });
+//   later_users later(p);
+//   co_await later.change(key, [&](const catalog::store& items) { ... later.admit(...) ... });
 #pragma once
 
-#include <functional>
-#include <memory>
 #include <optional>
 #include <set>
 #include <string>
 #include <vector>
 
-#include "broker/api/handle_catalog.hpp"
+#include "broker/api/catalog_provider.hpp"
 
 namespace dunlin::api {
 
-class later_users : public std::enable_shared_from_this<later_users> {
+class later_users {
  public:
-  using attempt = std::function<void(const std::shared_ptr<later_users>&, const respond&)>;
+  explicit later_users(provider& p) : node_(p) {}
 
-  // Runs `a`, and again after the purges that its editor has asked for.
-  static void change(std::shared_ptr<const provider> p, catalog_ptr c, respond done, attempt a);
+  // As change_item(), or change_catalog() if the key is empty. If admit() finds former users, it
+  // writes nothing, purges them, and runs `edit` again.
+  task<> change(std::string key, catalog_editor edit);
 
-  // For a user that is being written. Adds to `changes` what forgets the former user, or refuses.
-  std::optional<response> admit(const catalog_calls& c, const catalog::store& items,
-                                const catalog::User& u, std::vector<catalog::Item>& changes);
-  // The editor must then change nothing, and respond with 200.
-  bool needs_purges() const { return !unpurged_.empty(); }
+  // For a user that `edit` writes. Adds to `changes` what forgets the former user, or refuses.
+  std::optional<failure> admit(const catalog::store& items, const catalog::User& u,
+                               std::vector<catalog::Item>& changes);
 
  private:
-  void run();
-  void purge_next();
-
-  std::shared_ptr<const provider> node_;
-  catalog_ptr catalog_;
-  respond done_;
-  attempt attempt_;
+  provider& node_;
   std::set<std::string> unpurged_;
 };
 
