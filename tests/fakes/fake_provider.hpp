@@ -251,7 +251,11 @@ struct fake_provider : api::provider {
 
   const std::string& name() const override { return node_name; }
   std::shared_ptr<const loaded_config> configuration() const override { return settings; }
-  api::Node status() const override { return node_status; }
+  api::Node status() const override {
+    api::Node n = node_status;
+    n.set_name(node_name);
+    return n;
+  }
   session_count offline_sessions() const override { return {}; }
   api::node_totals totals() const override { return {}; }
   api::Topics topic_counters() const override { return counted_topics; }

@@ -12,5 +12,7 @@ dunlin_test(
         "//proto:api",
         "//proto:config",
         "//rules:common",
+        "//tests/fakes:fake_provider",
+        "//tests/fakes:log_lines",
     ],
 )

@@ -8,6 +8,7 @@
 
 #include "broker/api/http/gate.hpp"
 #include "broker/api/routes.hpp"
+#include "tests/fakes/fake_provider.hpp"
 
 namespace dunlin::api {
 namespace {
@@ -154,9 +155,7 @@ gate gate_with_all_roles() {
 }
 
 TEST(Rights, EachRoleMayUseTheRoutesOfItsLineOnly) {
-  guard::bans bans([] { return int64_t{0}; });
-  const auto p = std::make_shared<provider>();
-  p->bans = &bans;  // without it there are no routes for bans
+  fakes::fake_provider p;
   const router routes = make_routes(p);
   const gate g = gate_with_all_roles();
   size_t known = 0;

@@ -7,6 +7,7 @@
 #include "broker/api/http/proto_json.hpp"
 #include "broker/api/routes.hpp"
 #include "proto/api.pb.h"
+#include "tests/fakes/fake_provider.hpp"
 
 namespace dunlin::api {
 namespace {
@@ -14,11 +15,10 @@ namespace {
 class ListRoutesTest : public ::testing::Test {
  protected:
   ListRoutesTest() {
-    provider_->node = [] { return node_facts{.name = "n1"}; };
-    add_client_list(routes_, provider_);
-    add_client_events(routes_, provider_);
-    add_presence(routes_, provider_);
-    add_retained(routes_, provider_);
+    add_client_list(routes_, node_);
+    add_client_events(routes_, node_);
+    add_presence(routes_, node_);
+    add_retained(routes_, node_);
   }
   response ask(const std::string& method, const std::string& target) {
     request r;
@@ -26,31 +26,31 @@ class ListRoutesTest : public ::testing::Test {
     const size_t question = target.find('?');
     r.path = target.substr(0, question);
     if (question != target.npos) r.query = *parse_query(target.substr(question + 1));
-    routes_.dispatch(r, [this](response a) { answer_ = std::move(a); });
+    routes_.serve(r, [this](response a) { answer_ = std::move(a); });
     return answer_;
   }
 
-  std::shared_ptr<provider> provider_ = std::make_shared<provider>();
+  fakes::fake_provider node_;
   router routes_;
   response answer_;
 };
 
 TEST_F(ListRoutesTest, PresenceJoinsTheNodesAndNamesThoseThatItHasNotHeard) {
-  provider_->connected_clients = [](const auto&, size_t, const auto& done) {
-    done(client_provider::ids_by_user{{"phone"}});
+  node_.fake_clients.on_connected = [](const auto&, size_t) {
+    return client_provider::ids_by_user{{"phone"}};
   };
-  provider_->cluster = [](const auto& done) {
-    done(operate::cluster_facts{.others = {{.name = "n2", .standing = "alive"},
-                                           {.name = "old", .standing = "alive"},
-                                           {.name = "silent", .standing = "suspected"},
-                                           {.name = "gone", .standing = "dead"}}});
+  fakes::fake_cluster_provider& cluster = node_.join_cluster();
+  cluster.known->others = {{.name = "n2", .standing = "alive"},
+                           {.name = "old", .standing = "alive"},
+                           {.name = "silent", .standing = "suspected"},
+                           {.name = "gone", .standing = "dead"}};
+  cluster.on_ask = [](const std::string& node, const request& r) -> response {
+    EXPECT_TRUE(r.body.contains(R"(["a"])")) << r.body;
+    if (node != "n2") return error_response(node == "old" ? 404 : 504, "no");
+    return text_response(200, R"({"users": [{"clientIds": ["car", "phone"]}]})");
   };
-  provider_->ask_node = [](const std::string& node, const auto&, const auto& done) {
-    if (node != "n2") return done(error_response(node == "old" ? 404 : 504, "no"));
-    done(text_response(200, R"({"users": [{"clientIds": ["car", "phone"]}]})"));
-  };
-  routes_.dispatch({.method = "POST", .path = "/api/v1/presence", .body = R"({"userNames":["a"]})"},
-                   [this](response a) { answer_ = std::move(a); });
+  routes_.serve({.method = "POST", .path = "/api/v1/presence", .body = R"({"userNames":["a"]})"},
+                [this](response a) { answer_ = std::move(a); });
   EXPECT_EQ(answer_.body, R"({"users":[{"userName":"a","clientIds":["car","phone"]}],)"
                           R"("notHeard":["old","silent"]})"
                           "\n");
@@ -58,9 +58,9 @@ TEST_F(ListRoutesTest, PresenceJoinsTheNodesAndNamesThoseThatItHasNotHeard) {
 
 TEST_F(ListRoutesTest, ClientsOfAllNodesAreListedAndSilentNodesNamed) {
   operate::client_query asked;
-  provider_->clients = [&](operate::client_query what, auto done) {
+  node_.fake_clients.on_list = [&](const operate::client_query& what) {
     asked = what;
-    done(operate::client_page{{{{.found = true, .client_id = "a"}, {}}}, {}});
+    return operate::client_page{{{{.found = true, .client_id = "a"}, {}}}, {}};
   };
   const auto listed = [this](const std::string& query) {
     Clients out;
@@ -77,15 +77,14 @@ TEST_F(ListRoutesTest, ClientsOfAllNodesAreListedAndSilentNodesNamed) {
   EXPECT_EQ(asked.from.client_id, "x");
   EXPECT_TRUE(asked.address);
 
-  provider_->cluster = [](auto done) {
-    done(operate::cluster_facts{.others = {{.name = "n2", .standing = "alive"},
-                                           {.name = "n3", .standing = "suspected"},
-                                           {.name = "n4", .standing = "dead"}}});
-  };
-  provider_->ask_node = [](const std::string& node, const request& r, const respond& done) {
+  fakes::fake_cluster_provider& cluster = node_.join_cluster();
+  cluster.known->others = {{.name = "n2", .standing = "alive"},
+                           {.name = "n3", .standing = "suspected"},
+                           {.name = "n4", .standing = "dead"}};
+  cluster.on_ask = [](const std::string& node, const request& r) -> response {
     EXPECT_EQ(r.query.at("userName"), "ann");
-    if (node != "n2") return done(error_response(504, "it did not answer"));
-    done(text_response(200, R"({"clients": [{"clientId": "b", "node": "n2"}]})"));
+    if (node != "n2") return error_response(504, "it did not answer");
+    return text_response(200, R"({"clients": [{"clientId": "b", "node": "n2"}]})");
   };
   const Clients all = listed("?userName=ann");
   EXPECT_EQ(all.clients_size(), 2);
@@ -99,21 +98,19 @@ TEST_F(ListRoutesTest, ClientsOfAllNodesAreListedAndSilentNodesNamed) {
 
 TEST_F(ListRoutesTest, EventsOfAClientComeFromAllNodesInTheOrderOfTheirTimes) {
   using kind = operate::client_event::kind;
-  operate::client_events events;
-  provider_->events = &events;
+  operate::client_events& events = node_.own_events;
   const auto count = std::make_shared<std::atomic<uint64_t>>(3);
   events.add("lamp", {10, kind::connected, "new session", core::shared_text("from 10.0.0.1:5")});
   events.add("lamp", {30, kind::messages_dropped, "queue_full", {}, count});
   EXPECT_EQ(ask("GET", "/api/v1/clients/nobody/events").body, "{\"events\":[],\"notHeard\":[]}\n");
 
-  provider_->cluster = [](auto done) {
-    done(operate::cluster_facts{
-        .others = {{.name = "n2", .standing = "alive"}, {.name = "n3", .standing = "suspected"}}});
-  };
-  provider_->ask_node = [](const std::string& node, const request& r, const respond& done) {
+  fakes::fake_cluster_provider& cluster = node_.join_cluster();
+  cluster.known->others = {{.name = "n2", .standing = "alive"},
+                           {.name = "n3", .standing = "suspected"}};
+  cluster.on_ask = [](const std::string& node, const request& r) -> response {
     EXPECT_EQ(r.path, "/api/v1/clients/lamp/events");
-    if (node != "n2") return done(error_response(504, "it did not answer"));
-    done(text_response(200, R"({"events": [{"atMs": 20, "what": "refused", "node": "n2"}]})"));
+    if (node != "n2") return error_response(504, "it did not answer");
+    return text_response(200, R"({"events": [{"atMs": 20, "what": "refused", "node": "n2"}]})");
   };
   ClientEvents all;
   EXPECT_FALSE(from_json(ask("GET", "/api/v1/clients/lamp/events").body, all)) << answer_.body;
@@ -130,15 +127,22 @@ TEST_F(ListRoutesTest, EventsOfAClientComeFromAllNodesInTheOrderOfTheirTimes) {
 }
 
 TEST_F(ListRoutesTest, RetainedMessagesAreListedAndDeletedByFilter) {
-  operate::retained_query asked;
-  provider_->retained = [&](operate::retained_query what, auto done) {
+  retained_query asked;
+  node_.fake_topics.on_retained = [&](const retained_query& what) {
     asked = what;
-    done(operate::retained_page{{{"a/1", 1, 5, 1500}}, "a/2"});
+    RetainedMessages page;
+    RetainedMessage& m = *page.add_messages();
+    m.set_topic("a/1");
+    m.set_qos(1);
+    m.set_bytes(5);
+    m.set_expires_s(1.5);
+    page.set_next("a/2");
+    return page;
   };
   size_t deleted = 0;
-  provider_->delete_retained = [&](const auto& page, const auto& done) {
-    deleted += page.items.size();
-    done();
+  node_.fake_topics.on_delete_retained = [&](const std::vector<std::string>& topics) {
+    deleted += topics.size();
+    return result<>();
   };
   const std::string told =
       "{\"messages\":[{\"topic\":\"a/1\",\"qos\":1,\"bytes\":5,\"expiresS\":1.5}],"

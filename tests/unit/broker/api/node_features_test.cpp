@@ -5,6 +5,8 @@
 #include <map>
 #include <string>
 
+#include "tests/fakes/fake_provider.hpp"
+
 namespace dunlin::api {
 namespace {
 
@@ -15,23 +17,22 @@ class NodeFeatures : public testing::Test {
  protected:
   NodeFeatures() {
     facts.others = {{.name = "b", .started_ms = 1, .standing = "alive"}};
-    node->cluster = [this](const auto& done) { done(facts); };
-    node->ask_node = [this](const std::string& name, const request&, const respond& done) {
+    node.fake_cluster.on_ask = [this](const std::string& name, const request&) -> response {
       ++asked;
-      if (!features.contains(name)) return done(node_timeout());
-      done({200, "application/json", R"({"features": [")" + features.at(name) + "\"]}"});
+      if (!features.contains(name)) return node_timeout();
+      return {200, "application/json", R"({"features": [")" + features.at(name) + "\"]}"};
     };
   }
 
-  // 200: it was stored.
+  // 200: it may be stored.
   int store(const feature_list& needed) {
-    const respond done = [this](const response& r) { last = r; };
-    when_all_nodes_have(needed, node, done, [done] { done(text_response(200, "stored")); });
+    const result<> allowed = fakes::run_now(require_of_all_nodes(node, needed));
+    last = allowed ? text_response(200, "stored") : response(allowed.error());
     return last.status;
   }
 
-  const std::shared_ptr<cluster_provider> node = std::make_shared<cluster_provider>();
-  operate::cluster_facts facts;
+  fakes::fake_provider node;
+  operate::cluster_facts& facts = *node.join_cluster().known;
   std::map<std::string, std::string> features{{"b", "colors"}};  // the others are silent
   int asked = 0;
   response last;

@@ -8,11 +8,11 @@ namespace dunlin::api {
 namespace {
 
 // Answers with the handler's name and its parameters.
-handler named(const std::string& name) {
-  return [name](const request& r, respond done) {
+std::function<task<response>(request)> named(const std::string& name) {
+  return [name](const request& r) {
     std::string text = name;
     for (const auto& [k, v] : r.parameters) text += " " + k + "=" + v;
-    done(text_response(200, text));
+    return respond_with(text_response(200, text));
   };
 }
 
@@ -25,7 +25,7 @@ class RouterTest : public ::testing::Test {
     router_.add("POST", "/rules/{id}", right::read, named("change"));
     router_.add("GET", "/queues/{topic}/messages", right::read, named("messages"));
     router_.add("GET", "/broken", right::read,
-                [](const request&, respond) { throw std::runtime_error("bug"); });
+                [](const request&) -> task<response> { throw std::runtime_error("bug"); });
   }
   response ask(const std::string& method, const std::string& path) {
     response out;
@@ -33,7 +33,7 @@ class RouterTest : public ::testing::Test {
     request r;
     r.method = method;
     r.path = path;
-    router_.dispatch(r, [&](response a) {
+    router_.serve(r, [&](response a) {
       out = std::move(a);
       ++answers;
     });
@@ -107,8 +107,8 @@ TEST(Http, ErrorsAreJsonWhateverTheyQuote) {
 }
 
 TEST(Route, ChecksItsPreconditionAndThenItsQueryBeforeTheHandlerRuns) {
-  const auto show = [](const request& r, const respond& done) {
-    done(text_response(200, r.text("group") + std::to_string(r.number("max"))));
+  const auto show = [](const request& r) {
+    return respond_with(text_response(200, r.text("group") + std::to_string(r.number("max"))));
   };
   router group, all;
   group.add("GET", "/api/strict", right::read, show)
@@ -116,12 +116,12 @@ TEST(Route, ChecksItsPreconditionAndThenItsQueryBeforeTheHandlerRuns) {
   group.add("GET", "/probe", right::read, show).query({param::text("group"), param::page_size(7)});
   bool enabled = true;
   all.add_all(std::move(group), [&](const request&) {
-    return enabled ? std::nullopt : std::optional(text_response(404, "disabled"));
+    return enabled ? std::nullopt : std::optional(failure(text_response(404, "disabled")));
   });
   const auto get = [&](const char* path, const char* query) {
     std::string body;
-    all.dispatch({.method = "GET", .path = path, .query = *parse_query(query)},
-                 [&](const response& r) { body += r.body; });
+    all.serve({.method = "GET", .path = path, .query = *parse_query(query)},
+              [&](const response& r) { body += r.body; });
     return body;
   };
   const auto error = [](const char* text) { return error_response(400, text).body; };

@@ -8,6 +8,7 @@
 #include "broker/api/http/proto_json.hpp"
 #include "proto/api.pb.h"
 #include "rules/record.hpp"
+#include "tests/fakes/fake_provider.hpp"
 
 namespace dunlin::api {
 namespace {
@@ -81,34 +82,19 @@ class fake_queue : public rules::embedded_queue {
 class RoutesTest : public ::testing::Test {
  protected:
   RoutesTest() {
-    provider_->faults = [this] { return faults_; };
-    provider_->not_ready = [this] { return reasons_; };
-    provider_->node = [] {
-      return node_facts{.name = "n1",
-                        .uptime_s = 1.5,
-                        .connections = 3,
-                        .sessions = 4,
-                        .subscriptions = 5,
-                        .retained_messages = 6,
-                        .reactors = 2};
-    };
-    provider_->topics = [] { return std::vector<topic_facts>{{"a/#", 1, 2, 3, 4, 5}}; };
-    provider_->rule_statuses = [this](auto done) { done(rules_); };
-    provider_->metrics = [](const auto& all, const auto& cluster) {
+    node_.on_metrics = [](const auto& all, const auto& cluster) {
       return "rules " + std::to_string(all.size()) + (cluster ? " " + cluster->name : "") + "\n";
     };
-    provider_->dead_letters = [this](const std::string& rule, const auto& query, const auto& done) {
-      if (rule != "r") return done(absl::NotFoundError("there is no rule"));
+    node_.fake_rules.on_dead_letters =
+        [this](const std::string& rule, const auto& query) -> result<rules::dead_letter_page> {
+      if (rule != "r") return error_response(404, "there is no rule");
       asked_max_ = query.most;
-      done(rules::dead_letter_page{letters_});
+      return rules::dead_letter_page{letters_};
     };
-    provider_->queue = queue_;
-    provider_->after = [](std::chrono::milliseconds, const std::function<void()>&) {};
-    provider_->now_ms = [] { return 1'700'000'000'000; };
-    provider_->new_message_id = [this] { return "id" + std::to_string(++ids_); };
-    routes_ = make_routes(provider_);
+    node_.queue = queue_;
+    routes_ = make_routes(node_);
   }
-  ~RoutesTest() override { queue_->close(); }  // what waits holds the queue
+  ~RoutesTest() override { queue_->close(); }  // ends the tasks that wait for it
   // The answer, or status 0 while there is none.
   void start(const std::string& method, const std::string& target, const std::string& body = "") {
     answers_ = 0;
@@ -120,7 +106,7 @@ class RoutesTest : public ::testing::Test {
     r.path = target.substr(0, question);
     if (question != target.npos) r.query = *parse_query(target.substr(question + 1));
     r.body = body;
-    routes_.dispatch(r, [this](response a) {
+    routes_.serve(r, [this](response a) {
       answer_ = std::move(a);
       ++answers_;
     });
@@ -131,33 +117,28 @@ class RoutesTest : public ::testing::Test {
     return answer_;
   }
 
-  std::vector<std::string> faults_, reasons_;
-  std::vector<rules::rule_status> rules_;
   std::vector<rules::dead_letter> letters_;
   size_t asked_max_ = 0;
   std::shared_ptr<fake_queue> queue_ = std::make_shared<fake_queue>();
-  std::shared_ptr<provider> provider_ = std::make_shared<provider>();
+  fakes::fake_provider node_;
   router routes_;
   response answer_;
-  int answers_ = 0, ids_ = 0;
+  int answers_ = 0;
 };
 
 TEST_F(RoutesTest, HealthAndReadinessTellWhatIsWrong) {
   EXPECT_EQ(ask("GET", "/healthz").body, "{\"status\":\"ok\",\"reasons\":[]}\n");
   EXPECT_EQ(ask("GET", "/readyz").status, 200);
-  reasons_ = {"draining"};
+  node_.not_ready_reasons = {"draining"};
   EXPECT_EQ(ask("GET", "/readyz").status, 503);
   EXPECT_EQ(answer_.body, "{\"status\":\"not ready\",\"reasons\":[\"draining\"]}\n");
   EXPECT_EQ(ask("GET", "/healthz").status, 200);
-  faults_ = {"reactor 1 has been stalled for 7 s"};
+  node_.fault_texts = {"reactor 1 has been stalled for 7 s"};
   EXPECT_EQ(ask("GET", "/healthz").status, 503);
   EXPECT_EQ(answer_.body,
             "{\"status\":\"faulty\",\"reasons\":[\"reactor 1 has been stalled for 7 s\"]}\n");
 }
 TEST_F(RoutesTest, TheIndexListsEveryRoute) {
-  guard::bans bans([] { return 0; });
-  provider_->bans = &bans;
-  routes_ = make_routes(provider_);
   Index index;
   ASSERT_FALSE(from_json(ask("GET", "/api/v1").body, index));
   std::set<std::string> told;
@@ -168,7 +149,7 @@ TEST_F(RoutesTest, TheIndexListsEveryRoute) {
     EXPECT_TRUE(told.contains(route)) << route;
 }
 TEST_F(RoutesTest, MetricsAreTextWithTheRulesIn) {
-  rules_.resize(2);
+  node_.fake_rules.all.resize(2);
   queue_->topics_ = {{.name = "up", .groups = {{.name = "g", .lag = 7}}}};
   const std::string body = ask("GET", "/metrics").body;
   EXPECT_TRUE(body.starts_with("rules 2\n")) << body;
@@ -180,11 +161,11 @@ TEST_F(RoutesTest, ANodeAloneSaysSo) {
   EXPECT_NE(answer_.body.find("not part of a cluster"), std::string::npos);
 }
 TEST_F(RoutesTest, ANodeOfAClusterTellsOfTheOthers) {
-  provider_->queue = nullptr;
-  std::optional<operate::cluster_facts> facts{{.name = "c", .self = {.name = "n1"}}};
+  node_.queue = nullptr;
+  std::optional<operate::cluster_facts>& facts = node_.join_cluster().known;
+  facts = operate::cluster_facts{.name = "c", .self = {.name = "n1"}};
   facts->others = {{.name = "n2", .standing = "dead"},
                    {.name = "n3", .standing = "alive", .link = operate::peer_facts{.topics = 7}}};
-  provider_->cluster = [&](auto done) { done(facts); };
   Cluster c;
   ASSERT_FALSE(from_json(ask("GET", "/api/v1/cluster").body, c));
   EXPECT_EQ(c.self().name(), "n1");
@@ -198,23 +179,37 @@ TEST_F(RoutesTest, ANodeOfAClusterTellsOfTheOthers) {
   EXPECT_EQ(ask("GET", "/metrics").body, "rules 0\n");
 }
 TEST_F(RoutesTest, TheNodeThatHasTheClientAnswers) {
-  provider_->client = [](const std::string&, auto done) {
-    done(operate::session_facts{.node = "n2"});
-  };
+  node_.fake_clients.on_find = [](const auto&) { return operate::session_facts{.node = "n2"}; };
   std::string asked;
-  provider_->ask_node = [&](const std::string& node, const request& r, const respond& done) {
+  node_.join_cluster().on_ask = [&](const std::string& node, const request& r) {
     asked = node + " " + r.method + " " + r.path;
-    done(text_response(200, "from n2"));
+    return text_response(200, "from n2");
   };
   EXPECT_EQ(ask("GET", "/api/v1/clients/a%2Fb").body, "from n2");
   EXPECT_EQ(asked, "n2 GET /api/v1/clients/a%2Fb");
   EXPECT_EQ(ask("DELETE", "/api/v1/clients/c").body, "from n2");
   request r{.method = "GET", .path = "/api/v1/clients/c"};
   r.from_node = true;  // the client has moved meanwhile: it is not looked for in circles
-  routes_.dispatch(r, [this](response a) { answer_ = std::move(a); });
+  routes_.serve(r, [this](response a) { answer_ = std::move(a); });
   EXPECT_EQ(answer_.status, 404);
 }
+TEST_F(RoutesTest, AClientIsNotShownWithoutItsSubscriptions) {
+  node_.fake_clients.on_find = [](const std::string& id) {
+    return operate::session_facts{.found = true, .client_id = id};
+  };
+  EXPECT_EQ(ask("GET", "/api/v1/clients/c").status, 200);
+  node_.fake_clients.on_subscriptions = [](const auto&) { return node_timeout(); };
+  EXPECT_EQ(ask("GET", "/api/v1/clients/c").status, 503);
+}
 TEST_F(RoutesTest, TheNodeTellsItsFacts) {
+  Node& own = node_.node_status;
+  own.set_uptime_s(1.5);
+  own.set_connections(3);
+  own.set_sessions(4);
+  own.set_subscriptions(5);
+  own.set_retained_messages(6);
+  own.set_reactors(2);
+  own.set_roles("none");
   EXPECT_EQ(ask("GET", "/api/v1/node").body,
             "{\"name\":\"n1\",\"version\":\"" + std::string(version) +
                 "\",\"uptimeS\":1.5,\"connections\":3,\"sessions\":4,\"subscriptions\":5,"
@@ -237,6 +232,13 @@ TEST_F(RoutesTest, EveryRouteOfTheApiRefusesAnUnknownParameter) {
   EXPECT_EQ(ask("GET", "/readyz?from=balancer").status, 200);
 }
 TEST_F(RoutesTest, MeasuredTopicsTellTheirCounts) {
+  Topic& topic = *node_.counted_topics.add_topics();
+  topic.set_filter("a/#");
+  topic.set_messages_in(1);
+  topic.set_bytes_in(2);
+  topic.set_messages_out(3);
+  topic.set_bytes_out(4);
+  topic.set_dropped(5);
   EXPECT_EQ(ask("GET", "/api/v1/topics").body,
             "{\"topics\":[{\"filter\":\"a/#\",\"messagesIn\":1,\"bytesIn\":2,\"messagesOut\":3,"
             "\"bytesOut\":4,\"dropped\":5}]}\n");
@@ -270,7 +272,7 @@ TEST_F(RoutesTest, RulesAreShownWithPlainNumbers) {
   r.rate = 0.5;
   r.last_error = "topic \"q\" is missing\xFF";
   r.last_error_ms = 1'700'000'000'123;
-  rules_ = {r};
+  node_.fake_rules.all = {r};
   ask("GET", "/api/v1/rules/report");
   EXPECT_EQ(
       answer_.body,
@@ -344,7 +346,7 @@ TEST_F(RoutesTest, MessagesThatTheClientCannotGetAreGivenBack) {
 TEST_F(RoutesTest, ALongPollEndsWithItsClient) {
   request r{.method = "GET", .path = "/api/v1/queues/up/messages"};
   r.query = {{"group", "g"}, {"wait", "20s"}};
-  routes_.dispatch(r, [this](response) { ++answers_; });
+  routes_.serve(r, [this](response) { ++answers_; });
   EXPECT_EQ(answers_, 0);
   (*r.on_hang_up)();
   EXPECT_EQ(answers_, 1);
@@ -472,7 +474,7 @@ TEST_F(RoutesTest, NackAnswersWhenTheLastIsGivenBackAndTellsWhatIsRefused) {
       400);
 }
 TEST_F(RoutesTest, WithoutAQueueOfItsOwnTheNodeSaysWhy) {
-  provider_->queue = nullptr;
+  node_.queue = nullptr;
   EXPECT_EQ(ask("GET", "/api/v1/queues/q/messages?group=g").status, 404);
   EXPECT_NE(answer_.body.find("RocketMQ"), std::string::npos);
 }

@@ -1,10 +1,10 @@
 // The passes of a purge, against a node whose answers the test chooses.
 #include <gtest/gtest.h>
 
-#include <memory>
 #include <string>
 
 #include "broker/api/routes.hpp"
+#include "tests/fakes/fake_provider.hpp"
 
 namespace dunlin::api {
 namespace {
@@ -12,40 +12,39 @@ namespace {
 class UserPurgeTest : public ::testing::Test {
  protected:
   UserPurgeTest() {
-    node_->configuration = [this] { return config_; };
-    node_->clients = [this](const operate::client_query& what, const auto& done) {
+    node_.fake_clients.on_list = [this](const operate::client_query& what) {
       EXPECT_EQ(what.user, "bob");
       ++passes_;
       operate::client_page page;
       if (phones_ > 0) page.items.emplace_back().client_id = "phone";
-      done(page);
+      return page;
     };
-    node_->end_user_session = [this](const auto&, const auto&, const auto& done) {
+    node_.fake_clients.on_end_user_session = [this](const auto&, const auto&) {
       --phones_;
-      done(ended_);
+      return ended_;
     };
-    config_->values.mutable_store()->set_sessions(proto::Store::DISK);
-    add_user_purge(routes_, node_, std::make_shared<catalog_calls>());
+    node_.settings->values.mutable_store()->set_sessions(proto::Store::DISK);
+    add_user_purge(routes_, node_);
   }
   void add_node(const operate::member_facts& other, const response& answer = {}) {
-    node_->cluster = [other](const auto& done) { done(operate::cluster_facts{.others = {other}}); };
-    node_->ask_node = [answer](const auto&, const auto&, const auto& done) { done(answer); };
+    fakes::fake_cluster_provider& cluster = node_.join_cluster();
+    cluster.known->others = {other};
+    cluster.on_ask = [answer](const auto&, const auto&) { return answer; };
   }
   response purge() {
     response answer{.status = 0, .body = ""};
-    routes_.dispatch({.method = "POST", .path = "/api/v1/users/bob/purge"}, [&](response r) {
+    routes_.serve({.method = "POST", .path = "/api/v1/users/bob/purge"}, [&](response r) {
       EXPECT_EQ(answer.status, 0) << "a second response";
       answer = std::move(r);
     });
     return answer;
   }
 
-  std::shared_ptr<loaded_config> config_ = std::make_shared<loaded_config>();
-  std::shared_ptr<provider> node_ = std::make_shared<provider>();
+  fakes::fake_provider node_;
   router routes_;
   int phones_ = 0;  // how often the phone connects
   int passes_ = 0;
-  std::optional<bool> ended_ = true;
+  result<bool> ended_ = true;
 };
 
 TEST_F(UserPurgeTest, RepeatsUntilAPassFindsNothing) {
@@ -71,7 +70,7 @@ TEST_F(UserPurgeTest, APhoneThatReconnectsToAnotherNodeCountsToo) {
 
 TEST_F(UserPurgeTest, FailsUnlessTheDiskHasTheDeletion) {
   phones_ = 1;
-  ended_.reset();
+  ended_ = std::unexpected(node_timeout());
   EXPECT_EQ(purge().status, 503);
 }
 
