@@ -2,15 +2,20 @@
 
 #include <google/protobuf/descriptor.h>
 
-#include "broker/api/http/proto_json.hpp"
+#include "broker/api/catalog_provider.hpp"
 #include "proto/api.pb.h"
 #include "proto/product.pb.h"
 
 namespace dunlin::product {
 namespace {
 
-// What a route refuses, in the words of the product.
+// Marks a failure from refusal(), whose body is the message. It is never sent.
+constexpr const char* code_header = "x-acs-error-code";
+
+// What an action or a route refuses, in the words of the product.
 fault to_fault(const api::response& r) {
+  for (const auto& [name, code] : r.headers)
+    if (name == code_header) return {r.status, code, r.body};
   api::Error e;
   if (api::from_answer(r.body, e))
     e.set_error("the node responded with " + std::to_string(r.status));
@@ -19,13 +24,6 @@ fault to_fault(const api::response& r) {
   if (r.status == 403) return {400, "PermissionCheckFailed", text};
   if (r.status == 429) return {429, "Throttling", text};
   return {400, "ParameterCheckFailed", text};
-}
-
-void pass_refusal_on(const exchange& x, const api::response& r) {
-  api::response refusal = to_response(to_fault(r), x.request_id);
-  for (const auto& header : r.headers)
-    if (header.first == "Retry-After") refusal.headers.push_back(header);
-  x.done(std::move(refusal));
 }
 
 }  // namespace
@@ -40,56 +38,48 @@ api::response to_response(const fault& f, const std::string& request_id) {
   return api::json_response(e, f.status);
 }
 
-void exchange::answer(google::protobuf::Message& m) const {
-  const auto* field = m.GetDescriptor()->FindFieldByName("request_id");
-  m.GetReflection()->SetString(&m, field, request_id);
-  done(api::json_response(m));
+api::failure refusal(int status, std::string code, std::string message) {
+  api::failure f(api::text_response(status, std::move(message)));
+  f.headers.emplace_back(code_header, std::move(code));
+  return f;
 }
 
-void exchange::refuse(const fault& f) const { done(to_response(f, request_id)); }
-
-void exchange::look_for(const std::string& method, const std::string& path, go_on then) const {
-  api::request r{.method = method, .path = path};
-  r.by = {given.key, api::role::backend, address};
-  node->ask(std::move(r), [self = *this, then = std::move(then)](const api::response& a) {
-    if (a.status == 404) return then("");
-    if (a.status >= 300) return pass_refusal_on(self, a);
-    then(a.body);
-  });
+task<api::response> run_action(const action& a, const exchange& x) {
+  const api::result<action_function::message_ptr> outcome = co_await api::attempt(a.run(x));
+  if (outcome) {
+    google::protobuf::Message& m = **outcome;
+    const auto* field = m.GetDescriptor()->FindFieldByName("request_id");
+    m.GetReflection()->SetString(&m, field, x.request_id);
+    co_return api::json_response(m);
+  }
+  const api::failure& failed = outcome.error();
+  if (!failed.exception.empty()) co_return failed;  // the router logs it
+  api::response out = to_response(to_fault(failed), x.request_id);
+  for (const auto& header : failed.headers)
+    if (header.first == "Retry-After") out.headers.push_back(header);
+  co_return out;
 }
 
-void exchange::send(api::request r, go_on then) const {
+// The route sets its early response before it first waits, and the server reads it as soon as this
+// task waits. Only serve() returns in between, where it can be given the product's form.
+task<api::response> exchange::send(api::request r) const {
   r.early_response = early_response;
   r.by = {given.key, api::role::backend, address};
-  node->ask(std::move(r), [self = *this, then = std::move(then)](const api::response& a) {
-    if (a.status >= 300) return pass_refusal_on(self, a);
-    then(a.body);
+  co_return co_await api::callback<api::response>([&](auto& done) {
+    routes.serve(std::move(r), done);
+    if (!early_response || !*early_response) return;
+    *early_response = [of_route = std::move(*early_response), id = request_id] {
+      return to_response(to_fault(of_route()), id);
+    };
   });
-  if (!early_response || !*early_response) return;
-  *early_response = [of_route = std::move(*early_response), id = request_id] {
-    return to_response(to_fault(of_route()), id);
-  };
 }
 
-void exchange::ask(const std::string& method, const std::string& path, const std::string& body,
-                   go_on then) const {
-  send({.method = method, .path = path, .body = body}, std::move(then));
-}
-
-void exchange::ask_query(const std::string& method, const std::string& path,
-                         const std::string& query, go_on then) const {
-  send({.method = method, .path = path, .query = *api::parse_query(query)}, std::move(then));
-}
-
-void exchange::read_list(list_query q, list_visitor visit, std::function<void(size_t)> then) const {
-  const auto refused = [self = *this](const api::response& r) { pass_refusal_on(self, r); };
-  if (!node->catalog_calls->is_loaded()) return refused(api::catalog_is_loading());
-  api::with_catalog(node->catalog_calls, refused,
-                    [q = std::move(q), visit = std::move(visit), then = std::move(then),
-                     refused](const catalog::store& items) {
-                      const auto passed = read_catalog_list(items, q, visit);
-                      passed.ok() ? then(*passed) : refused(api::disk_fault(passed.status()));
-                    });
+task<size_t> exchange::read_list(list_query q, list_visitor visit) const {
+  if (!node.catalog->is_loaded()) co_return api::catalog_is_loading();
+  const catalog::store* const items = co_await api::read_catalog(node);
+  const auto passed = read_catalog_list(*items, q, visit);
+  if (!passed.ok()) co_return api::disk_fault(passed.status());
+  co_return *passed;
 }
 
 const std::vector<action>& actions() {

@@ -14,13 +14,6 @@ const std::string ca_route = "/api/v1/authorities", certificate_route = "/api/v1
 
 std::string ms_text(double ms) { return std::to_string(static_cast<int64_t>(ms)); }
 
-template <class M>
-M route_answer(const std::string& body) {
-  M m;
-  api::from_answer(body, m);
-  return m;
-}
-
 void translate(const catalog::Authority& a, CaData& to) {
   to.set_sn(a.serial());
   to.set_ca_name(a.name());
@@ -42,78 +35,72 @@ void translate(const catalog::Certificate& c, DeviceCertificateData& to) {
   to.set_valid_end(ms_text(c.not_after_ms()));
 }
 
-void ask_about_ca(const exchange_ptr& x, const char* method, const char* ending,
-                  const exchange::go_on& then) {
-  x->look_for(method, ca_route + '/' + api::percent_encode((*x)["Sn"]) + ending,
-              [x, then](const std::string& body) {
-                if (body.empty() || (*x)["Sn"] == "registration-code")
-                  return x->refuse({404, "ResourceNotFound", "there is no CA with this Sn"});
-                then(body);
-              });
+template <class Message = api::Done>
+task<Message> ask_about_ca(const exchange& x, const char* method, const char* ending) {
+  auto found =
+      co_await x.look_for<Message>(method, ca_route + '/' + api::percent_encode(x["Sn"]) + ending);
+  if (!found || x["Sn"] == "registration-code")
+    co_return refusal(404, "ResourceNotFound", "there is no CA with this Sn");
+  co_return *std::move(found);
 }
 
-void ask_about_certificate(const exchange_ptr& x, const char* method, const char* ending,
-                           const exchange::go_on& then) {
-  const std::string path = certificate_route + '/' + api::percent_encode((*x)["CaSn"]) + '/' +
-                           api::percent_encode((*x)["DeviceSn"]) + ending;
-  x->look_for(method, path, [x, then](const std::string& body) {
-    if (body.empty())
-      return x->refuse(
-          {404, "ResourceNotFound", "no certificate with this CaSn and DeviceSn is registered"});
-    then(body);
-  });
+template <class Message = api::Done>
+task<Message> ask_about_certificate(const exchange& x, const char* method, const char* ending) {
+  const std::string path = certificate_route + '/' + api::percent_encode(x["CaSn"]) + '/' +
+                           api::percent_encode(x["DeviceSn"]) + ending;
+  auto found = co_await x.look_for<Message>(method, path);
+  if (!found)
+    co_return refusal(404, "ResourceNotFound",
+                      "no certificate with this CaSn and DeviceSn is registered");
+  co_return *std::move(found);
 }
 
-void change_ca(const exchange_ptr& x, const char* method, const char* ending) {
-  ask_about_ca(x, method, ending, [x](const std::string&) {
-    CaResult out;
-    out.set_sn((*x)["Sn"]);
-    x->answer(out);
-  });
+task<CaResult> change_ca(const exchange& x, const char* method, const char* ending) {
+  co_await ask_about_ca(x, method, ending);
+  CaResult out;
+  out.set_sn(x["Sn"]);
+  co_return out;
 }
 
-void change_certificate(const exchange_ptr& x, const char* method, const char* ending) {
-  ask_about_certificate(x, method, ending, [x](const std::string&) {
-    DeviceCertificateResult out;
-    out.set_device_sn((*x)["DeviceSn"]);
-    x->answer(out);
-  });
+task<DeviceCertificateResult> change_certificate(const exchange& x, const char* method,
+                                                 const char* ending) {
+  co_await ask_about_certificate(x, method, ending);
+  DeviceCertificateResult out;
+  out.set_device_sn(x["DeviceSn"]);
+  co_return out;
 }
 
-void get_register_code(const exchange_ptr& x) {
-  x->ask("GET", ca_route + "/registration-code", "", [x](const std::string& body) {
-    RegisterCode out;
-    out.set_register_code(route_answer<catalog::RegistrationCode>(body).code());
-    x->answer(out);
-  });
+task<RegisterCode> get_register_code(const exchange& x) {
+  const auto found =
+      co_await x.ask<catalog::RegistrationCode>("GET", ca_route + "/registration-code");
+  RegisterCode out;
+  out.set_register_code(found.code());
+  co_return out;
 }
 
-void register_ca(const exchange_ptr& x) {
+task<CaResult> register_ca(const exchange& x) {
   catalog::Authority a;
-  a.set_name((*x)["CaName"]);
-  a.set_certificate((*x)["CaContent"]);
-  a.set_verification((*x)["VerificationContent"]);
-  x->ask("POST", ca_route, api::to_request_json(a), [x](const std::string& body) {
-    CaResult out;
-    out.set_sn(route_answer<catalog::Authority>(body).serial());
-    x->answer(out);
-  });
+  a.set_name(x["CaName"]);
+  a.set_certificate(x["CaContent"]);
+  a.set_verification(x["VerificationContent"]);
+  const auto stored = co_await x.ask<catalog::Authority>("POST", ca_route, a);
+  CaResult out;
+  out.set_sn(stored.serial());
+  co_return out;
 }
 
-void get_ca(const exchange_ptr& x) {
-  ask_about_ca(x, "GET", "", [x](const std::string& body) {
-    OneCa out;
-    translate(route_answer<catalog::Authority>(body), *out.mutable_data());
-    x->answer(out);
-  });
+task<OneCa> get_ca(const exchange& x) {
+  const auto found = co_await ask_about_ca<catalog::Authority>(x, "GET", "");
+  OneCa out;
+  translate(found, *out.mutable_data());
+  co_return out;
 }
 
-void get_certificate(const exchange_ptr& x) {
-  ask_about_certificate(x, "GET", "", [x](const std::string& body) {
-    OneDeviceCertificate out;
-    translate(route_answer<catalog::Certificate>(body), *out.mutable_data());
-    x->answer(out);
-  });
+task<OneDeviceCertificate> get_certificate(const exchange& x) {
+  const auto found = co_await ask_about_certificate<catalog::Certificate>(x, "GET", "");
+  OneDeviceCertificate out;
+  translate(found, *out.mutable_data());
+  co_return out;
 }
 
 struct numbered_page {
@@ -126,45 +113,38 @@ struct numbered_page {
   }
 };
 
-// Nothing: the call has been refused.
-std::optional<numbered_page> numbered_page_of(const exchange_ptr& x) {
+api::result<numbered_page> numbered_page_of(const exchange& x) {
   numbered_page p;
-  if (absl::SimpleAtoi((*x)["PageNo"], &p.number) && absl::SimpleAtoi((*x)["PageSize"], &p.size) &&
+  if (absl::SimpleAtoi(x["PageNo"], &p.number) && absl::SimpleAtoi(x["PageSize"], &p.size) &&
       p.number >= 1 && p.size >= 1 && p.size <= 100)
     return p;
-  x->refuse(wrong_parameter("PageSize must be from 1 to 100, and PageNo at least 1"));
-  return {};
+  return wrong_parameter("PageSize must be from 1 to 100, and PageNo at least 1");
 }
 
-void list_cas(const exchange_ptr& x) {
+task<CaList> list_cas(const exchange& x) {
   const auto page = numbered_page_of(x);
-  if (!page) return;
-  x->ask("GET", ca_route, "", [x, p = *page](const std::string& body) {
-    const auto all = route_answer<catalog::Authorities>(body);
-    CaList out;
-    p.describe(*out.mutable_data(), all.authorities_size());
-    for (int64_t i = p.skip(); i < std::min<int64_t>(p.skip() + p.size, all.authorities_size());
-         ++i)
-      translate(all.authorities(static_cast<int>(i)),
-                *out.mutable_data()->add_ca_certificate_vos());
-    x->answer(out);
-  });
+  if (!page) co_return page.error();
+  const auto all = co_await x.ask<catalog::Authorities>("GET", ca_route);
+  CaList out;
+  page->describe(*out.mutable_data(), all.authorities_size());
+  const int64_t end = std::min<int64_t>(page->skip() + page->size, all.authorities_size());
+  for (int64_t i = page->skip(); i < end; ++i)
+    translate(all.authorities(static_cast<int>(i)), *out.mutable_data()->add_ca_certificate_vos());
+  co_return out;
 }
 
-void list_device_certificates(const exchange_ptr& x) {
+task<DeviceCertificateList> list_device_certificates(const exchange& x) {
   const auto page = numbered_page_of(x);
-  if (!page) return;
+  if (!page) co_return page.error();
   const std::string query = "skip=" + std::to_string(page->skip()) +
                             "&max=" + std::to_string(page->size) +
-                            "&ca=" + api::percent_encode((*x)["CaSn"]);
-  x->ask_query("GET", certificate_route, query, [x, p = *page](const std::string& body) {
-    const auto found = route_answer<catalog::Certificates>(body);
-    DeviceCertificateList out;
-    p.describe(*out.mutable_data(), found.total());
-    for (const auto& c : found.certificates())
-      translate(c, *out.mutable_data()->add_device_certificate_vos());
-    x->answer(out);
-  });
+                            "&ca=" + api::percent_encode(x["CaSn"]);
+  const auto found = co_await x.ask_query<catalog::Certificates>(certificate_route, query);
+  DeviceCertificateList out;
+  page->describe(*out.mutable_data(), found.total());
+  for (const auto& c : found.certificates())
+    translate(c, *out.mutable_data()->add_device_certificate_vos());
+  co_return out;
 }
 
 }  // namespace
@@ -172,27 +152,28 @@ void list_device_certificates(const exchange_ptr& x) {
 std::vector<action> certificate_actions() {
   constexpr const char* instance = "MqttInstanceId";
   const std::vector<const char*> ca{instance, "Sn"}, device{instance, "CaSn", "DeviceSn"};
-  using call_ptr = const exchange_ptr&;
-  return {
-      {"GetRegisterCode", {instance}, get_register_code},
-      {"RegisterCaCertificate",
-       {instance, "CaName", "CaContent", "VerificationContent"},
-       register_ca},
-      {"GetCaCertificate", ca, get_ca},
-      {"ListCaCertificate", {instance, "PageNo", "PageSize"}, list_cas},
-      {"ActiveCaCertificate", ca, [](call_ptr x) { change_ca(x, "POST", "/resume"); }},
-      {"InactivateCaCertificate", ca, [](call_ptr x) { change_ca(x, "POST", "/suspend"); }},
-      {"DeleteCaCertificate", ca, [](call_ptr x) { change_ca(x, "DELETE", ""); }},
-      {"GetDeviceCertificate", device, get_certificate},
-      {"ListDeviceCertificate", {instance, "PageNo", "PageSize"}, list_device_certificates},
-      {"ListDeviceCertificateByCaSn",
-       {instance, "CaSn", "PageNo", "PageSize"},
-       list_device_certificates},
-      {"ActiveDeviceCertificate", device,
-       [](call_ptr x) { change_certificate(x, "POST", "/unlock"); }},
-      {"InactivateDeviceCertificate", device,
-       [](call_ptr x) { change_certificate(x, "POST", "/lock"); }},
-      {"DeleteDeviceCertificate", device, [](call_ptr x) { change_certificate(x, "DELETE", ""); }}};
+  return {{"GetRegisterCode", {instance}, get_register_code},
+          {"RegisterCaCertificate",
+           {instance, "CaName", "CaContent", "VerificationContent"},
+           register_ca},
+          {"GetCaCertificate", ca, get_ca},
+          {"ListCaCertificate", {instance, "PageNo", "PageSize"}, list_cas},
+          {"ActiveCaCertificate", ca,
+           [](const exchange& x) { return change_ca(x, "POST", "/resume"); }},
+          {"InactivateCaCertificate", ca,
+           [](const exchange& x) { return change_ca(x, "POST", "/suspend"); }},
+          {"DeleteCaCertificate", ca, [](const exchange& x) { return change_ca(x, "DELETE", ""); }},
+          {"GetDeviceCertificate", device, get_certificate},
+          {"ListDeviceCertificate", {instance, "PageNo", "PageSize"}, list_device_certificates},
+          {"ListDeviceCertificateByCaSn",
+           {instance, "CaSn", "PageNo", "PageSize"},
+           list_device_certificates},
+          {"ActiveDeviceCertificate", device,
+           [](const exchange& x) { return change_certificate(x, "POST", "/unlock"); }},
+          {"InactivateDeviceCertificate", device,
+           [](const exchange& x) { return change_certificate(x, "POST", "/lock"); }},
+          {"DeleteDeviceCertificate", device,
+           [](const exchange& x) { return change_certificate(x, "DELETE", ""); }}};
 }
 
 }  // namespace dunlin::product

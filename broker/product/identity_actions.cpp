@@ -8,7 +8,7 @@
 #include <absl/strings/numbers.h>
 
 #include <algorithm>
-#include <functional>
+#include <array>
 
 #include "broker/access/catalog/catalog.hpp"
 #include "broker/product/actions.hpp"
@@ -28,74 +28,78 @@ std::string route_of(bool of_client) { return of_client ? "/api/v1/identities" :
 bool is_of_client(const User& u) { return !u.client_id().empty(); }
 const std::string& id_of(const User& u) { return is_of_client(u) ? u.client_id() : u.name(); }
 
-void answer_success(const exchange& x, auto out) {
+template <class Message>
+Message with_success(Message out) {
   out.set_code(200);
   out.set_success(true);
   out.set_message("operation success");
-  x.answer(out);
+  return out;
 }
 
 // -- changes --------------------------------------------------------------------
 
 // Stores the identity, or removes it when nothing is left of it.
-void put(const exchange_ptr& x, const User& u) {
-  const auto answer = [x](const std::string&) { answer_success(*x, CodedResult()); };
+task<CodedResult> put(const exchange& x, User u) {
   const std::string path = route_of(is_of_client(u));
   if (u.secret().empty() && (!is_of_client(u) || u.topics().empty()))
-    return x->look_for("DELETE", path + '/' + api::percent_encode(id_of(u)), answer);
-  x->ask("POST", path, api::to_request_json(u), answer);
+    co_await x.look_for("DELETE", path + '/' + api::percent_encode(id_of(u)));
+  else
+    co_await x.ask("POST", path, u);
+  co_return with_success(CodedResult());
+}
+
+task<std::optional<User>> look_for_identity(const exchange& x, bool of_client,
+                                            const std::string& id) {
+  return x.look_for<User>("GET", route_of(of_client) + '/' + api::percent_encode(id));
 }
 
 // Finds the identity that one of the two parameters names. One that is not stored has no secret.
-void with_identity(const exchange_ptr& x, const char* user_parameter, const char* client_parameter,
-                   const std::function<void(User&)>& then) {
-  const bool of_client = (*x)["IdentityType"] == "CLIENT";
-  if (!of_client && (*x)["IdentityType"] != "USER")
-    return x->refuse(wrong_parameter("IdentityType must be USER or CLIENT"));
-  const std::string parameter = of_client ? client_parameter : user_parameter, id = (*x)[parameter];
-  if (id.empty()) return x->refuse(wrong_parameter("the parameter " + parameter + " is missing"));
-  x->look_for("GET", route_of(of_client) + '/' + api::percent_encode(id),
-              [=](const std::string& body) {
-                User u;
-                api::from_answer(body, u);
-                if (is_operators(u))
-                  return x->refuse(
-                      {400, "PermissionCheckFailed", '"' + id + "\" is not a custom identity"});
-                of_client ? u.set_client_id(id) : u.set_name(id);
-                then(u);
-              });
+task<User> find_identity(const exchange& x, const char* user_parameter,
+                         const char* client_parameter) {
+  const bool of_client = x["IdentityType"] == "CLIENT";
+  if (!of_client && x["IdentityType"] != "USER")
+    co_return wrong_parameter("IdentityType must be USER or CLIENT");
+  const std::string parameter = of_client ? client_parameter : user_parameter, id = x[parameter];
+  if (id.empty()) co_return wrong_parameter("the parameter " + parameter + " is missing");
+  User u = (co_await look_for_identity(x, of_client, id)).value_or(User());
+  if (is_operators(u))
+    co_return refusal(400, "PermissionCheckFailed", '"' + id + "\" is not a custom identity");
+  if (of_client)
+    u.set_client_id(id);
+  else
+    u.set_name(id);
+  co_return u;
 }
 
-void refuse_unknown(const exchange& x, const User& u) {
-  x.refuse({404, "ResourceNotFound", "there is no identity \"" + id_of(u) + '"'});
+api::failure unknown_identity(const User& u) {
+  return refusal(404, "ResourceNotFound", "there is no identity \"" + id_of(u) + '"');
 }
 
 template <bool must_exist>
-void set_identity(const exchange_ptr& x) {
-  if ((*x)["Secret"].empty()) return x->refuse(wrong_parameter("Secret is empty"));
-  if ((*x)["SignMode"] != "ORIGIN" && (*x)["SignMode"] != "SIGNED")
-    return x->refuse(wrong_parameter("SignMode must be ORIGIN or SIGNED"));
-  with_identity(x, "Username", "ClientId", [x](User& u) {
-    if (must_exist && u.secret().empty()) return refuse_unknown(*x, u);
-    u.set_name((*x)["Username"]);
-    u.set_secret((*x)["Secret"]);
-    u.set_sign_mode(absl::AsciiStrToLower((*x)["SignMode"]));
-    u.set_any_client_id(true);
-    put(x, u);
-  });
+task<CodedResult> set_identity(const exchange& x) {
+  if (x["Secret"].empty()) co_return wrong_parameter("Secret is empty");
+  if (x["SignMode"] != "ORIGIN" && x["SignMode"] != "SIGNED")
+    co_return wrong_parameter("SignMode must be ORIGIN or SIGNED");
+  User u = co_await find_identity(x, "Username", "ClientId");
+  if (must_exist && u.secret().empty()) co_return unknown_identity(u);
+  u.set_name(x["Username"]);
+  u.set_secret(x["Secret"]);
+  u.set_sign_mode(absl::AsciiStrToLower(x["SignMode"]));
+  u.set_any_client_id(true);
+  co_return co_await put(x, std::move(u));
 }
 
 // The permissions of a client ID stay, since they hold for other identities, too.
-void remove_identity(const exchange_ptr& x) {
-  with_identity(x, "Username", "ClientId", [x](User& u) {
-    if (u.name() != (*x)["Username"])  // an empty change, which waits for the commit like any other
-      return x->ask("POST", "/api/v1/catalog/items", "{}",
-                    [x](const std::string&) { answer_success(*x, CodedResult()); });
-    u.clear_secret();
-    u.clear_sign_mode();
-    if (is_of_client(u)) u.clear_name();
-    put(x, u);
-  });
+task<CodedResult> remove_identity(const exchange& x) {
+  User u = co_await find_identity(x, "Username", "ClientId");
+  if (u.name() != x["Username"]) {  // an empty change, which waits for the commit like any other
+    co_await x.ask("POST", "/api/v1/catalog/items", catalog::Page());
+    co_return with_success(CodedResult());
+  }
+  u.clear_secret();
+  u.clear_sign_mode();
+  if (is_of_client(u)) u.clear_name();
+  co_return co_await put(x, std::move(u));
 }
 
 // The right of the request. Nothing when the act or the effect is unknown.
@@ -111,31 +115,32 @@ std::optional<catalog::Right> read_right(const exchange& x) {
 }
 
 // Takes the former right for the topic away, and adds the new one if there is one.
-void change_permission(const exchange_ptr& x, const std::optional<catalog::Right>& wanted) {
-  const std::string filter = (*x)["Topic"];
-  if (filter.starts_with('$') || !access::rights(x->keys->role(), {}).may_subscribe(filter).allowed)
-    return x->refuse({400, "PermissionCheckFailed",
-                      '"' + filter + "\" is not a topic filter below one of product.topics"});
-  with_identity(x, "Identity", "Identity", [x, wanted, filter](User& u) {
-    if (!is_of_client(u) && u.secret().empty()) return refuse_unknown(*x, u);
-    auto& all = *u.mutable_topics();
-    all.erase(std::remove_if(all.begin(), all.end(),
-                             [&](const catalog::Right& r) { return r.filter() == filter; }),
-              all.end());
-    if (wanted) *all.Add() = *wanted;
-    put(x, u);
-  });
+task<CodedResult> change_permission(const exchange& x, std::optional<catalog::Right> wanted) {
+  const std::string filter = x["Topic"];
+  if (filter.starts_with('$') || !access::rights(x.keys->role(), {}).may_subscribe(filter).allowed)
+    co_return refusal(400, "PermissionCheckFailed",
+                      '"' + filter + "\" is not a topic filter below one of product.topics");
+  User u = co_await find_identity(x, "Identity", "Identity");
+  if (!is_of_client(u) && u.secret().empty()) co_return unknown_identity(u);
+  auto& all = *u.mutable_topics();
+  all.erase(std::remove_if(all.begin(), all.end(),
+                           [&](const catalog::Right& r) { return r.filter() == filter; }),
+            all.end());
+  if (wanted) *all.Add() = *wanted;
+  co_return co_await put(x, std::move(u));
 }
 
-void set_permission(const exchange_ptr& x) {
-  const auto wanted = read_right(*x);
+task<CodedResult> set_permission(const exchange& x) {
+  const auto wanted = read_right(x);
   if (!wanted)
-    return x->refuse(wrong_parameter(
-        "PermitAction must be PUB, SUB or PUB_SUB, and Effect must be ALLOW or DENY"));
-  change_permission(x, wanted);
+    co_return wrong_parameter(
+        "PermitAction must be PUB, SUB or PUB_SUB, and Effect must be ALLOW or DENY");
+  co_return co_await change_permission(x, wanted);
 }
 
-void remove_permission(const exchange_ptr& x) { change_permission(x, {}); }
+task<CodedResult> remove_permission(const exchange& x) {
+  return change_permission(x, std::nullopt);
+}
 
 // -- lists ----------------------------------------------------------------------
 
@@ -174,65 +179,50 @@ void add_results(const exchange& x, const User& u, Permissions::Page& to) {
 // Goes through the users and then through the client IDs, until the answer is full. The next token
 // is the place in the catalog where it stopped, so the permissions of one identity stay together.
 template <class Answer>
-struct listing : std::enable_shared_from_this<listing<Answer>> {
-  exchange_ptr x;
-  std::string only_user, only_client;  // empty: all
+task<Answer> list(const exchange& x, const char* user_parameter, const char* client_parameter) {
   int size = 0;
+  if (!absl::SimpleAtoi(x["Size"], &size) || size < 1 || size > 100)
+    co_return wrong_parameter("Size must be from 1 to 100");
+  const std::string only_user = x[user_parameter], only_client = x[client_parameter];  // empty: all
+  const std::string token = x["NextToken"];
+  const bool is_past_users = token.starts_with("client/");
   Answer out;
-
-  void read(bool of_client, const std::string& from) {
-    if (!is_wanted(*x, "IdentityType", type_of(of_client))) return go_on(of_client);
-    const auto self = this->shared_from_this();
-    if (const std::string& only = of_client ? only_client : only_user; !only.empty())
-      return x->look_for("GET", route_of(of_client) + '/' + api::percent_encode(only),
-                         [self, of_client](const std::string& body) {
-                           User u;
-                           api::from_answer(body, u);
-                           if (!body.empty() && !is_operators(u)) self->take(of_client, u);
-                           self->go_on(of_client);
-                         });
-    if (!of_client && !only_client.empty()) return go_on(of_client);  // users have no client ID
-    x->read_list(
-        {.kind = kind_of(of_client), .from = from, .user = only_user},
-        [self, of_client](const catalog::Item& item) {
-          User u = item.user();
-          u.clear_secret();
-          return self->take(of_client, u);
-        },
-        [self, of_client](size_t) { self->go_on(of_client); });
+  auto& data = *out.mutable_data();
+  for (const bool of_client : std::array{false, true}) {
+    if (is_past_users && !of_client) continue;
+    if (!is_wanted(x, "IdentityType", type_of(of_client))) continue;
+    // Returns whether the answer had room.
+    const auto take = [&](const User& u) {
+      const bool has_room = data.results_size() < size;
+      if (has_room)
+        add_results(x, u, data);
+      else
+        data.set_next_token(catalog::place_of(kind_of(of_client) + id_of(u)));
+      return has_room;
+    };
+    if (const std::string& only = of_client ? only_client : only_user; !only.empty()) {
+      const std::optional<User> found = co_await look_for_identity(x, of_client, only);
+      if (found && !is_operators(*found)) take(*found);
+    } else if (of_client || only_client.empty()) {  // users have no client ID
+      list_query query{.kind = kind_of(of_client), .user = only_user};
+      if (of_client == is_past_users) query.from = token;
+      co_await x.read_list(std::move(query), [&](const catalog::Item& item) {
+        User u = item.user();
+        u.clear_secret();
+        return take(u);
+      });
+    }
+    if (!data.next_token().empty()) break;
   }
-
-  // Returns whether the answer had room.
-  bool take(bool of_client, const User& u) {
-    auto& data = *out.mutable_data();
-    const bool has_room = data.results_size() < size;
-    if (has_room)
-      add_results(*x, u, data);
-    else
-      data.set_next_token(catalog::place_of(kind_of(of_client) + id_of(u)));
-    return has_room;
-  }
-
-  void go_on(bool of_client) {
-    const bool is_full = !out.mutable_data()->next_token().empty();
-    of_client || is_full ? answer_success(*x, out) : read(true, "");
-  }
-};
-
-template <class Answer>
-void list(const exchange_ptr& x, const char* user_parameter, const char* client_parameter) {
-  const auto l = std::make_shared<listing<Answer>>();
-  if (!absl::SimpleAtoi((*x)["Size"], &l->size) || l->size < 1 || l->size > 100)
-    return x->refuse(wrong_parameter("Size must be from 1 to 100"));
-  l->x = x;
-  l->only_user = (*x)[user_parameter];
-  l->only_client = (*x)[client_parameter];
-  const std::string from = (*x)["NextToken"];
-  l->read(from.starts_with("client/"), from);
+  co_return with_success(std::move(out));
 }
 
-void list_identities(const exchange_ptr& x) { list<Identities>(x, "Username", "ClientId"); }
-void list_permissions(const exchange_ptr& x) { list<Permissions>(x, "Identity", "Identity"); }
+task<Identities> list_identities(const exchange& x) {
+  return list<Identities>(x, "Username", "ClientId");
+}
+task<Permissions> list_permissions(const exchange& x) {
+  return list<Permissions>(x, "Identity", "Identity");
+}
 
 }  // namespace
 

@@ -31,8 +31,8 @@ bool has_all(const Resource& r, const tags& wanted) {
   });
 }
 
-// Those of Tag.1.Key and Tag.1.Value, and of the JSON in Tags. Nothing: the call is refused.
-std::optional<tags> read_tags(const exchange& x) {
+// Those of Tag.1.Key and Tag.1.Value, and of the JSON in Tags.
+api::result<tags> read_tags(const exchange& x) {
   tags out;
   for (int i = 1;; ++i) {
     const std::string name = "Tag." + std::to_string(i);
@@ -49,8 +49,7 @@ std::optional<tags> read_tags(const exchange& x) {
     out[key] = value;
   }
   if (is_json && !out.contains("")) return out;
-  x.refuse(wrong_parameter(R"(each tag has a key; Tags is [{"key": "site", "value": "north"}])"));
-  return {};
+  return wrong_parameter(R"(each tag has a key; Tags is [{"key": "site", "value": "north"}])");
 }
 
 void add_tags(const Resource& from, google::protobuf::RepeatedPtrField<Groups::Tag>& to) {
@@ -62,151 +61,134 @@ void add_tags(const Resource& from, google::protobuf::RepeatedPtrField<Groups::T
 }
 
 // A resource that is not stored has no ID.
-void with_resource(const exchange_ptr& x, const std::string& id,
-                   const std::function<void(Resource&)>& then) {
-  x->look_for("GET", path + '/' + api::percent_encode(id), [then](const std::string& body) {
-    Resource r;
-    api::from_answer(body, r);
-    then(r);
-  });
-}
-
-exchange::go_on answer_done(const exchange_ptr& x) {
-  return [x](const std::string&) {
-    Result out;
-    x->answer(out);
-  };
+task<Resource> find_resource(const exchange& x, std::string id) {
+  auto found = co_await x.look_for<Resource>("GET", path + '/' + api::percent_encode(id));
+  co_return std::move(found).value_or(Resource());
 }
 
 // -- groups ---------------------------------------------------------------------
 
-bool names_group(const exchange& x) {
-  if (is_group(x["GroupId"])) return true;
-  x.refuse(wrong_parameter("GroupId must begin with GID_ or GID-"));
-  return false;
+std::optional<api::failure> check_group(const exchange& x) {
+  if (is_group(x["GroupId"])) return std::nullopt;
+  return wrong_parameter("GroupId must begin with GID_ or GID-");
 }
 
-void create_group(const exchange_ptr& x) {
-  const auto given = read_tags(*x);
-  if (!given || !names_group(*x)) return;
-  with_resource(x, (*x)["GroupId"], [x, all = *given](Resource& r) {
-    if (!r.id().empty())  // the product spells the code so
-      return x->refuse({400, "GroupIdAlreadyExsited", "the group " + r.id() + " exists"});
-    r.set_id((*x)["GroupId"]);
-    r.mutable_tags()->insert(all.begin(), all.end());
-    x->ask("POST", path, api::to_request_json(r), answer_done(x));
-  });
+task<Result> create_group(const exchange& x) {
+  const auto given = read_tags(x);
+  if (!given) co_return given.error();
+  if (const auto wrong = check_group(x)) co_return *wrong;
+  Resource r = co_await find_resource(x, x["GroupId"]);
+  if (!r.id().empty())  // the product spells the code so
+    co_return refusal(400, "GroupIdAlreadyExsited", "the group " + r.id() + " exists");
+  r.set_id(x["GroupId"]);
+  r.mutable_tags()->insert(given->begin(), given->end());
+  co_await x.ask("POST", path, r);
+  co_return Result();
 }
 
-void delete_group(const exchange_ptr& x) {
-  if (names_group(*x))
-    x->look_for("DELETE", path + '/' + api::percent_encode((*x)["GroupId"]), answer_done(x));
+task<Result> delete_group(const exchange& x) {
+  if (const auto wrong = check_group(x)) co_return *wrong;
+  co_await x.look_for("DELETE", path + '/' + api::percent_encode(x["GroupId"]));
+  co_return Result();
 }
 
-void list_groups_from(const exchange_ptr& x, const tags& wanted, const std::string& from,
-                      const std::shared_ptr<Groups>& out) {
-  x->ask_query("GET", path, "from=" + api::percent_encode(from), [=](const std::string& body) {
-    catalog::Resources page;
-    api::from_answer(body, page);
+task<Groups> list_groups(const exchange& x) {
+  const auto wanted = read_tags(x);
+  if (!wanted) co_return wanted.error();
+  Groups out;
+  std::string from;
+  do {
+    const auto page =
+        co_await x.ask_query<catalog::Resources>(path, "from=" + api::percent_encode(from));
     for (const Resource& r : page.resources()) {
-      if (!is_group(r.id()) || !has_all(r, wanted)) continue;
-      auto& one = *out->add_data();
+      if (!is_group(r.id()) || !has_all(r, *wanted)) continue;
+      auto& one = *out.add_data();
       one.set_group_id(r.id());
-      one.set_instance_id((*x)["InstanceId"]);
+      one.set_instance_id(x["InstanceId"]);
       one.set_independent_naming(true);
       one.set_create_time(r.created_ms());
       one.set_update_time(r.changed_ms());
       add_tags(r, *one.mutable_tags());
     }
-    page.next().empty() ? x->answer(*out) : list_groups_from(x, wanted, page.next(), out);
-  });
-}
-
-void list_groups(const exchange_ptr& x) {
-  if (const auto wanted = read_tags(*x))
-    list_groups_from(x, *wanted, "", std::make_shared<Groups>());
+    from = page.next();
+  } while (!from.empty());
+  co_return out;
 }
 
 // -- the instance ---------------------------------------------------------------
 
-void list_instances(const exchange_ptr& x) {
-  const auto given = read_tags(*x);
-  if (!given) return;
-  with_resource(x, the_instance, [x, wanted = *given](const Resource& r) {
-    const std::string name = x->node->configured().instance();
-    Instances out;
-    out.set_code(200);
-    out.set_success(true);
-    if (!has_all(r, wanted)) return x->answer(out);
-    auto& one = *out.add_instances();
-    one.set_instance_id(name);
-    one.set_instance_name(name.empty() ? "dunlin" : name);
-    one.set_instance_status(5);  // it runs
-    add_tags(r, *one.mutable_mqtt_tags());
-    x->answer(out);
-  });
+task<Instances> list_instances(const exchange& x) {
+  const auto wanted = read_tags(x);
+  if (!wanted) co_return wanted.error();
+  const Resource r = co_await find_resource(x, the_instance);
+  const std::string name = x.instance();
+  Instances out;
+  out.set_code(200);
+  out.set_success(true);
+  if (!has_all(r, *wanted)) co_return out;
+  auto& one = *out.add_instances();
+  one.set_instance_id(name);
+  one.set_instance_name(name.empty() ? "dunlin" : name);
+  one.set_instance_status(5);  // it runs
+  add_tags(r, *one.mutable_mqtt_tags());
+  co_return out;
 }
 
-bool names_instance(const exchange& x) {
-  const std::string own = x.node->configured().instance();
+// Fails unless the call names this instance.
+task<Resource> find_named_instance(const exchange& x) {
+  const std::string own = x.instance();
   const auto is_another = [&](const auto& p) {
     return p.first.starts_with("ResourceId.") && !own.empty() && p.second != own;
   };
   if (absl::AsciiStrToLower(x["ResourceType"]) != the_instance)
-    x.refuse(wrong_parameter("ResourceType must be instance"));
-  else if (std::ranges::any_of(x.given.query, is_another) ||
-           std::ranges::any_of(x.given.form, is_another))
-    x.refuse({400, "InstancePermissionCheckFailed", "this is the instance \"" + own + '"'});
-  else
-    return true;
-  return false;
+    co_return wrong_parameter("ResourceType must be instance");
+  if (std::ranges::any_of(x.given.query, is_another) ||
+      std::ranges::any_of(x.given.form, is_another))
+    co_return refusal(400, "InstancePermissionCheckFailed", "this is the instance \"" + own + '"');
+  co_return co_await find_resource(x, the_instance);
 }
 
-void store_tags(const exchange_ptr& x, Resource& instance) {
+task<ChangedTags> store_tags(const exchange& x, Resource instance) {
   instance.set_id(the_instance);
-  x->ask("POST", path, api::to_request_json(instance), [x](const std::string&) {
-    ChangedTags out;
-    out.set_code(200);
-    out.set_message("operation success");
-    out.set_data(true);
-    x->answer(out);
-  });
+  co_await x.ask("POST", path, instance);
+  ChangedTags out;
+  out.set_code(200);
+  out.set_message("operation success");
+  out.set_data(true);
+  co_return out;
 }
 
-void tag(const exchange_ptr& x) {
-  const auto given = read_tags(*x);
-  if (!given || !names_instance(*x)) return;
-  with_resource(x, the_instance, [x, all = *given](Resource& r) {
-    for (const auto& [key, value] : all) (*r.mutable_tags())[key] = value;
-    store_tags(x, r);
-  });
+task<ChangedTags> tag(const exchange& x) {
+  const auto given = read_tags(x);
+  if (!given) co_return given.error();
+  Resource r = co_await find_named_instance(x);
+  for (const auto& [key, value] : *given) (*r.mutable_tags())[key] = value;
+  co_return co_await store_tags(x, std::move(r));
 }
 
-void untag(const exchange_ptr& x) {
-  if (!names_instance(*x)) return;
-  with_resource(x, the_instance, [x](Resource& r) {
-    if (!x->given.has("TagKey.1") && absl::AsciiStrToLower((*x)["All"]) == "true") r.clear_tags();
-    for (int i = 1; x->given.has("TagKey." + std::to_string(i)); ++i)
-      r.mutable_tags()->erase((*x)["TagKey." + std::to_string(i)]);
-    store_tags(x, r);
-  });
+task<ChangedTags> untag(const exchange& x) {
+  Resource r = co_await find_named_instance(x);
+  if (!x.given.has("TagKey.1") && absl::AsciiStrToLower(x["All"]) == "true") r.clear_tags();
+  for (int i = 1; x.given.has("TagKey." + std::to_string(i)); ++i)
+    r.mutable_tags()->erase(x["TagKey." + std::to_string(i)]);
+  co_return co_await store_tags(x, std::move(r));
 }
 
-void list_tags(const exchange_ptr& x) {
-  const auto given = read_tags(*x);
-  if (!given || !names_instance(*x)) return;
-  with_resource(x, the_instance, [x, wanted = *given](const Resource& r) {
-    const std::string own = x->node->configured().instance();
-    TaggedResources out;
-    for (const auto& [key, value] : has_all(r, wanted) ? tags_of(r) : tags()) {
-      auto& one = *out.add_tag_resources();
-      one.set_resource_id(own.empty() ? (*x)["ResourceId.1"] : own);
-      one.set_resource_type((*x)["ResourceType"]);
-      one.set_tag_key(key);
-      one.set_tag_value(value);
-    }
-    x->answer(out);
-  });
+task<TaggedResources> list_tags(const exchange& x) {
+  const auto wanted = read_tags(x);
+  if (!wanted) co_return wanted.error();
+  const Resource r = co_await find_named_instance(x);
+  const std::string own = x.instance();
+  TaggedResources out;
+  if (!has_all(r, *wanted)) co_return out;
+  for (const auto& [key, value] : tags_of(r)) {
+    auto& one = *out.add_tag_resources();
+    one.set_resource_id(own.empty() ? x["ResourceId.1"] : own);
+    one.set_resource_type(x["ResourceType"]);
+    one.set_tag_key(key);
+    one.set_tag_value(value);
+  }
+  co_return out;
 }
 
 }  // namespace

@@ -1,6 +1,5 @@
 // Messages to devices, and who is online.
 #include "broker/access/rights.hpp"
-#include "broker/api/http/proto_json.hpp"
 #include "broker/mqtt/topic.hpp"
 #include "broker/product/actions.hpp"
 #include "proto/api.pb.h"
@@ -17,69 +16,64 @@ bool may_use(const proto::Product& p, std::string_view topic) {
   return false;
 }
 
-// The payload is taken as it comes: the product's SDKs do not decode it either.
-void send_message(const exchange_ptr& x) {
-  const std::string topic = (*x)["MqttTopic"];
-  if (!may_use(x->node->configured(), topic))
-    return x->refuse({400, "PermissionCheckFailed",
-                      "the topic \"" + topic + "\" is not below one of product.topics"});
-  if (!mqtt::valid_topic_name(topic) || topic.ends_with("/p2p/"))
-    return x->refuse({400, "ParameterCheckFailed",
-                      "MqttTopic must not have a wildcard, and needs a client ID after p2p/"});
+// The payload is taken as it comes: the product's SDKs do not decode it either. Not a coroutine, so
+// that this copy of it is freed before the wait.
+task<api::Published> publish_payload(const exchange& x, const std::string& topic) {
   api::Publish m;
   m.set_topic(topic);
-  m.set_payload_base64(std::string(x->given["Payload"]));
-  x->ask("POST", "/api/v1/messages", api::to_request_json(m), [x](const std::string& body) {
-    api::Published sent;
-    api::from_answer(body, sent);
-    SentMessage out;
-    out.set_msg_id(sent.message_id());
-    x->answer(out);
-  });
+  m.set_payload_base64(std::string(x.given["Payload"]));
+  return x.ask<api::Published>("POST", "/api/v1/messages", m);
+}
+
+task<SentMessage> send_message(const exchange& x) {
+  const std::string topic = x["MqttTopic"];
+  if (!may_use(x.node.configuration()->values.product(), topic))
+    co_return refusal(400, "PermissionCheckFailed",
+                      "the topic \"" + topic + "\" is not below one of product.topics");
+  if (!mqtt::valid_topic_name(topic) || topic.ends_with("/p2p/"))
+    co_return wrong_parameter(
+        "MqttTopic must not have a wildcard, and needs a client ID after p2p/");
+  const api::Published sent = co_await publish_payload(x, topic);
+  SentMessage out;
+  out.set_msg_id(sent.message_id());
+  co_return out;
 }
 
 std::string path_of(const std::string& client_id) {
   return "/api/v1/clients/" + api::percent_encode(client_id);
 }
 
-void query_session(const exchange_ptr& x) {
-  x->ask("GET", path_of((*x)["ClientId"]) + "/online", "", [x](const std::string& body) {
-    api::Online found;
-    api::from_answer(body, found);
-    Session out;
-    out.set_online_status(found.online());
-    x->answer(out);
-  });
+task<Session> query_session(const exchange& x) {
+  const auto found = co_await x.ask<api::Online>("GET", path_of(x["ClientId"]) + "/online");
+  Session out;
+  out.set_online_status(found.online());
+  co_return out;
 }
 
 // Asks for one client after the other.
-void ask_next(const exchange_ptr& x, const std::shared_ptr<Sessions>& all) {
-  const int n = all->online_status_list_size() + 1;
-  const std::string id = (*x)["ClientIdList." + std::to_string(n)];
-  if (id.empty()) return x->answer(*all);
-  if (n > clients_max)
-    return x->refuse({400, "ParameterCheckFailed",
-                      "ClientIdList has more than " + std::to_string(clients_max) + " clients"});
-  x->ask("GET", path_of(id) + "/online", "", [x, all, id](const std::string& body) {
-    api::Online found;
-    api::from_answer(body, found);
-    auto& one = *all->add_online_status_list();
+task<Sessions> query_sessions(const exchange& x) {
+  Sessions out;
+  for (int n = 1;; ++n) {
+    const std::string id = x["ClientIdList." + std::to_string(n)];
+    if (id.empty()) co_return out;
+    if (n > clients_max)
+      co_return wrong_parameter("ClientIdList has more than " + std::to_string(clients_max) +
+                                " clients");
+    const auto found = co_await x.ask<api::Online>("GET", path_of(id) + "/online");
+    auto& one = *out.add_online_status_list();
     one.set_client_id(id);
     one.set_online_status(found.online());
-    ask_next(x, all);
-  });
+  }
 }
 
-void close_connection(const exchange_ptr& x) {
-  x->look_for("DELETE", path_of((*x)["ClientId"]), [x](const std::string& body) {
-    api::Done closed;
-    if (!body.empty()) api::from_answer(body, closed);
-    CodedResult out;
-    out.set_code(200);
-    out.set_success(true);
-    out.set_message(closed.count() > 0 ? "operation success" : "the client was not connected");
-    x->answer(out);
-  });
+task<CodedResult> close_connection(const exchange& x) {
+  const auto closed = co_await x.look_for<api::Done>("DELETE", path_of(x["ClientId"]));
+  CodedResult out;
+  out.set_code(200);
+  out.set_success(true);
+  out.set_message(closed && closed->count() > 0 ? "operation success"
+                                                : "the client was not connected");
+  co_return out;
 }
 
 }  // namespace
@@ -87,9 +81,7 @@ void close_connection(const exchange_ptr& x) {
 std::vector<action> message_actions() {
   return {{"SendMessage", {"InstanceId", "MqttTopic", "Payload"}, send_message},
           {"QuerySessionByClientId", {"InstanceId", "ClientId"}, query_session},
-          {"BatchQuerySessionByClientIds",
-           {"InstanceId", "ClientIdList.1"},
-           [](const exchange_ptr& x) { ask_next(x, std::make_shared<Sessions>()); }},
+          {"BatchQuerySessionByClientIds", {"InstanceId", "ClientIdList.1"}, query_sessions},
           {"CloseConnection", {"InstanceId", "ClientId"}, close_connection}};
 }
 

@@ -5,6 +5,7 @@
 #include <mutex>
 
 #include "base/log.hpp"
+#include "broker/api/catalog_provider.hpp"
 #include "broker/api/http/proto_json.hpp"
 #include "broker/config/tree.hpp"
 #include "broker/product/nonces.hpp"
@@ -23,12 +24,13 @@ std::optional<fault> find_misspelt(const action& a, const parameters& given) {
     if (std::ranges::any_of(a.needs, [&](const char* needed) { return name == needed; })) continue;
     const auto meant = configuration::nearest(stem, a.may_have);
     if (!meant.empty() && meant != stem)
-      return wrong_parameter(std::string(a.name)
-                                 .append(" has no parameter ")
-                                 .append(stem)
-                                 .append(". Hint: did you mean ")
-                                 .append(meant)
-                                 .append("?"));
+      return fault{400, "ParameterCheckFailed",
+                   std::string(a.name)
+                       .append(" has no parameter ")
+                       .append(stem)
+                       .append(". Hint: did you mean ")
+                       .append(meant)
+                       .append("?")};
   }
   return {};
 }
@@ -41,19 +43,27 @@ bool is_send_message(const api::request& r) {
 // Runs calls one after the other. Each has its connection, so http.connections_max limits them.
 class turns {
  public:
+  struct pass_on {
+    void operator()(turns* all) const { all->end(); }
+  };
+  using turn = std::unique_ptr<turns, pass_on>;  // the next call begins when it is destroyed
+
+  task<turn> wait() {
+    co_await api::callback<>([this](auto& done) { begin(done); });
+    co_return turn(this);
+  }
+
+ private:
   void begin(std::function<void()> call) {
     std::unique_lock lock(mutex_);
     waiting_.push_back(std::move(call));
     run_next(lock);
   }
-  // The call whose turn it was has its answer.
   void end() {
     std::unique_lock lock(mutex_);
     is_taken_ = false;
     run_next(lock);
   }
-
- private:
   // A loop, since many calls that answer at once would else fill the stack.
   void run_next(std::unique_lock<std::mutex>& lock) {
     if (std::exchange(is_in_loop_, true)) return;
@@ -75,43 +85,44 @@ class turns {
 
 class front {
  public:
-  explicit front(node_side n) : node_(std::make_shared<const node_side>(std::move(n))) {}
+  front(api::provider& p, const api::router& routes) : node_(p), routes_(routes) {}
 
-  void answer(const api::request& r, const api::respond& done) {
-    const std::string id = node_->new_id();
-    const auto c = read_call(r);
+  // Not a coroutine, so that the request is freed before the action waits.
+  task<api::response> answer(const api::request& r) {
+    const std::string id = node_.new_message_id();
+    auto c = read_call(r);
     if (!c)
-      return done(to_response({400, "ParameterCheckFailed",
-                               "a % is not followed by two hex digits, or there are more than " +
-                                   std::to_string(api::form_fields_max) + " parameters"},
-                              id));
-    const auto keys = node_->keys();
+      return api::respond_with(
+          to_response({400, "ParameterCheckFailed",
+                       "a % is not followed by two hex digits, or there are more than " +
+                           std::to_string(api::form_fields_max) + " parameters"},
+                      id));
+    const auto keys = node_.catalog->product();
     if (const auto wrong = find_fault(*c, r, keys.get())) {
       log::warn("openapi_refused", {{"address", r.by.address},
                                     {"key", c->key},
                                     {"action", c->action},
                                     {"code", wrong->code}});
-      auto refusal = to_response(*wrong, id);
+      auto refused = to_response(*wrong, id);
       if (wrong->code == throttling) {
         const std::lock_guard lock(mutex_);
-        refusal.headers.emplace_back("x-acs-retry-after",
-                                     std::to_string(seen_.wait_ms(node_->now_ms())));
+        refused.headers.emplace_back("x-acs-retry-after",
+                                     std::to_string(seen_.wait_ms(node_.now_ms())));
       }
-      return done(refusal);
+      return api::respond_with(std::move(refused));
     }
-    const auto& a = *find_action(c->action);
-    const auto x = std::make_shared<exchange>(
-        exchange{*c, node_, keys, id, r.by.address, done, r.early_response});
-    if (!a.takes_turns) return a.run(x);
-    x->done = [this, done](api::response answer) {
-      done(std::move(answer));
-      turns_.end();
-    };
-    turns_.begin([run = a.run, x] { run(x); });
+    return run({*std::move(c), node_, routes_, keys, id, r.by.address, r.early_response});
   }
 
  private:
   static constexpr const char* throttling = "Throttling";
+
+  task<api::response> run(exchange x) {
+    const action& a = *find_action(x.given.action);
+    turns::turn turn;
+    if (a.takes_turns) turn = co_await turns_.wait();
+    co_return co_await run_action(a, x);
+  }
 
   static const action* find_action(const std::string& name) {
     const auto it =
@@ -122,7 +133,7 @@ class front {
   // The signature comes first: a stranger learns nothing else.
   std::optional<fault> find_fault(const call& c, const api::request& r,
                                   const access::product_keys* keys) {
-    const int64_t now_ms = node_->now_ms();
+    const int64_t now_ms = node_.now_ms();
     const std::string secret(keys ? keys->secret_of(c.key) : std::string_view());
     if (auto wrong = check(c, r, secret, now_ms)) return wrong;
     if (auto wrong = take_nonce(c, now_ms)) return wrong;
@@ -139,7 +150,7 @@ class front {
     for (const parameters* given : {&c.query, &c.form})
       if (auto wrong = find_misspelt(*a, *given)) return wrong;
     const std::string instance(c.has("InstanceId") ? c["InstanceId"] : c["MqttInstanceId"]);
-    const std::string own = node_->configured().instance();
+    const std::string own = node_.configuration()->values.product().instance();
     if (!instance.empty() && !own.empty() && instance != own)
       return fault{400, "InstancePermissionCheckFailed",
                    "this is the instance \"" + own + "\" (product.instance)"};
@@ -159,7 +170,8 @@ class front {
     return {};
   }
 
-  const std::shared_ptr<const node_side> node_;
+  api::provider& node_;
+  const api::router& routes_;
   std::mutex mutex_;
   nonces seen_;
   turns turns_;
@@ -167,13 +179,12 @@ class front {
 
 }  // namespace
 
-api::router make_openapi(node_side node) {
-  const auto f = std::make_shared<front>(std::move(node));
+api::router make_openapi(api::provider& p, const api::router& routes) {
+  const auto f = std::make_shared<front>(p, routes);
+  const auto answer = [f](api::request q) { return f->answer(q); };
   api::router r;
   for (const char* method : {"GET", "POST"})
-    r.add(method, "/", api::right::none, [f](const api::request& q, api::respond done) {
-       f->answer(q, done);
-     }).publishes(is_send_message);
+    r.add(method, "/", api::right::none, answer).publishes(is_send_message);
   return r;
 }
 

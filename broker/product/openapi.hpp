@@ -1,7 +1,7 @@
 // Answers the SDKs of the replaced product at product.address (docs/develop/alibaba-cloud.md):
 // finds out who calls, checks the signature and runs the action.
 //
-//   http_server::start(to_http(config), make_openapi(node), in_form_of_the_product);
+//   http_server::start(to_http(config), make_openapi(p, routes), in_form_of_the_product);
 #pragma once
 
 #include "broker/api/http/route_table.hpp"
@@ -9,7 +9,8 @@
 
 namespace dunlin::product {
 
-api::router make_openapi(node_side node);
+// `routes` are those of the node's API. Both arguments must outlive the result.
+api::router make_openapi(api::provider& p, const api::router& routes);
 // The options of its server: those of the HTTP API, with the address and certificates of `product`.
 proto::Http to_http(const proto::Config& c);
 

@@ -1,6 +1,7 @@
 // Actions that a node cannot do, and what to do instead. An empty answer would look like "there is
 // no such message".
 #include "broker/product/actions.hpp"
+#include "proto/product.pb.h"
 
 namespace dunlin::product {
 namespace {
@@ -19,18 +20,17 @@ constexpr std::pair<const char*, const char*> all[] = {{"SetSniConfig", sni},
                                                        {"QueryWildcardByTopic", wildcards},
                                                        {"DeleteWildcardByTopic", wildcards}};
 
-void refuse(const exchange_ptr& x) {
-  for (const auto& [name, instead] : all)
-    if (x->given.action == name)
-      x->refuse({400, "UnsupportedOperation",
-                 "Dunlin does not support the action " + x->given.action + ". " + instead});
+task<Result> refuse(const exchange& x, const char* instead) {
+  co_return refusal(400, "UnsupportedOperation",
+                    "Dunlin does not support the action " + x.given.action + ". " + instead);
 }
 
 }  // namespace
 
 std::vector<action> refused_actions() {
   std::vector<action> out;
-  for (const auto& one : all) out.push_back({one.first, {}, refuse});
+  for (const auto& [name, instead] : all)
+    out.push_back({name, {}, [instead](const exchange& x) { return refuse(x, instead); }});
   return out;
 }
 

@@ -12,52 +12,44 @@ namespace {
 constexpr int resources_max = 100;
 
 // Asks a route about a token of the caller's key.
-void ask(const exchange_ptr& x, const std::string& path, api::Token t,
-         const std::function<void(const api::Token&)>& then) {
-  t.set_key(x->given.key);
-  t.set_token((*x)["Token"]);
-  x->ask("POST", path, api::to_request_json(t), [then](const std::string& body) {
-    api::Token answer;
-    api::from_answer(body, answer);
-    then(answer);
-  });
+task<api::Token> ask_about_token(const exchange& x, const char* path, api::Token t = {}) {
+  t.set_key(x.given.key);
+  t.set_token(x["Token"]);
+  return x.ask<api::Token>("POST", path, t);
 }
 
-void apply(const exchange_ptr& x) {
+task<Token> apply(const exchange& x) {
   api::Token t;
-  const std::string actions = (*x)["Actions"], resources = (*x)["Resources"];
+  const std::string actions = x["Actions"], resources = x["Resources"];
   for (const absl::string_view a : absl::StrSplit(actions, ',')) {
-    if (a != "R" && a != "W") return x->refuse(wrong_parameter("Actions must be R, W or R,W"));
-    a == "R" ? t.set_subscribe(true) : t.set_publish(true);
+    if (a != "R" && a != "W") co_return wrong_parameter("Actions must be R, W or R,W");
+    if (a == "R") t.set_subscribe(true);
+    if (a == "W") t.set_publish(true);
   }
   for (const absl::string_view filter : absl::StrSplit(resources, ','))
     t.add_filters(std::string(filter));
   if (t.filters_size() > resources_max)
-    return x->refuse({400, "ApplyTokenOverFlow", "a token can have at most 100 resources"});
+    co_return refusal(400, "ApplyTokenOverFlow", "a token can have at most 100 resources");
   int64_t end_ms = 0;
-  if (!absl::SimpleAtoi((*x)["ExpireTime"], &end_ms))
-    return x->refuse(wrong_parameter("ExpireTime must be in milliseconds since the Unix epoch"));
+  if (!absl::SimpleAtoi(x["ExpireTime"], &end_ms))
+    co_return wrong_parameter("ExpireTime must be in milliseconds since the Unix epoch");
   t.set_until_ms(static_cast<double>(end_ms));
-  ask(x, "/api/v1/tokens", std::move(t), [x](const api::Token& made) {
-    Token out;
-    out.set_token(made.token());
-    x->answer(out);
-  });
+  const api::Token made = co_await ask_about_token(x, "/api/v1/tokens", std::move(t));
+  Token out;
+  out.set_token(made.token());
+  co_return out;
 }
 
-void query(const exchange_ptr& x) {
-  ask(x, "/api/v1/tokens/check", {}, [x](const api::Token& t) {
-    TokenState out;
-    out.set_token_status(t.state() == "valid");
-    x->answer(out);
-  });
+task<TokenState> query(const exchange& x) {
+  const api::Token checked = co_await ask_about_token(x, "/api/v1/tokens/check");
+  TokenState out;
+  out.set_token_status(checked.state() == "valid");
+  co_return out;
 }
 
-void revoke(const exchange_ptr& x) {
-  ask(x, "/api/v1/tokens/revoke", {}, [x](const api::Token&) {
-    Result out;
-    x->answer(out);
-  });
+task<Result> revoke(const exchange& x) {
+  co_await ask_about_token(x, "/api/v1/tokens/revoke");
+  co_return Result();
 }
 
 }  // namespace

@@ -7,7 +7,6 @@
 #include <cstdio>
 #include <deque>
 
-#include "broker/api/http/proto_json.hpp"
 #include "broker/product/actions.hpp"
 #include "proto/api.pb.h"
 #include "proto/product.pb.h"
@@ -100,47 +99,37 @@ struct window {
   }
 };
 
-// Nothing: the call is refused.
-std::optional<window> read_window(const exchange& x, bool has_pages = true) {
+api::result<window> read_window(const exchange& x, bool has_pages = true) {
   window w{.reverse = x["Reverse"] == "true" || x["Reverse"] == "True"};
   if (absl::SimpleAtod(x["BeginTime"], &w.begin_ms) && absl::SimpleAtod(x["EndTime"], &w.end_ms) &&
       (!has_pages || (absl::SimpleAtoi(x["CurrentPage"], &w.page) && w.page >= 1 &&
                       absl::SimpleAtoi(x["PageSize"], &w.size) && w.size >= 1 && w.size <= 100)))
     return w;
-  x.refuse(
-      wrong_parameter("times must be in milliseconds since the Unix epoch, CurrentPage at least 1, "
-                      "and PageSize from 1 to 100"));
-  return {};
+  return wrong_parameter(
+      "times must be in milliseconds since the Unix epoch, CurrentPage at least 1, "
+      "and PageSize from 1 to 100");
 }
 
+using event_filter = std::function<bool(const api::ClientEvent&)>;  // empty: all
+
 // Reads the pages of a route of events, from the latest one back, since Total needs them all.
-struct event_reader {
-  using events = std::deque<api::ClientEvent>;
-  static constexpr size_t events_max = 10'000, pages_max = 1000;
-
-  exchange_ptr x;
-  std::string path, query;
-  std::function<void(const events&)> then;
-  std::function<bool(const api::ClientEvent&)> is_wanted = {};  // empty: all
-  std::shared_ptr<events> all = std::make_shared<events>();
-
-  void read(const std::string& from = "", size_t pages = 1) const {
-    x->ask_query("GET", path, query + from, [self = *this, pages](const std::string& body) {
-      api::ClientEvents page;
-      api::from_answer(body, page);
-      if (std::count(page.not_heard().begin(), page.not_heard().end(), "(history)") > 0)
-        return self.x->refuse({503, "ServiceUnavailable", "the history cannot be read"});
-      for (auto e = page.events().rbegin(); e != page.events().rend(); ++e)
-        if (!self.is_wanted || self.is_wanted(*e)) self.all->push_front(*e);
-      if (page.next().empty()) return self.then(*self.all);
-      if (self.all->size() >= events_max || pages == pages_max)
-        return self.x->refuse(
-            wrong_parameter("there are more than 10000 events between BeginTime and EndTime; "
-                            "shorten the interval"));
-      self.read("&from=" + page.next(), pages + 1);
-    });
+task<std::deque<api::ClientEvent>> read_events(const exchange& x, std::string path,
+                                               std::string query, event_filter is_wanted = {}) {
+  constexpr size_t events_max = 10'000, pages_max = 1000;
+  std::deque<api::ClientEvent> all;
+  std::string from;
+  for (size_t pages = 0; pages < pages_max && all.size() < events_max; ++pages) {
+    const auto page = co_await x.ask_query<api::ClientEvents>(path, query + from);
+    if (std::count(page.not_heard().begin(), page.not_heard().end(), "(history)") > 0)
+      co_return refusal(503, "ServiceUnavailable", "the history cannot be read");
+    for (auto e = page.events().rbegin(); e != page.events().rend(); ++e)
+      if (!is_wanted || is_wanted(*e)) all.push_front(*e);
+    if (page.next().empty()) co_return all;
+    from = "&from=" + page.next();
   }
-};
+  co_return wrong_parameter(
+      "there are more than 10000 events between BeginTime and EndTime; shorten the interval");
+}
 
 std::string events_path(const char* of, const std::string& id) {
   return std::string("/api/v1/") + of + '/' + api::percent_encode(id) + "/events";
@@ -153,60 +142,50 @@ std::string events_query(const window& w) {
   return "max=1000&sinceMs=" + text(w.begin_ms) + "&untilMs=" + text(w.end_ms);
 }
 
-void trace_device(const exchange_ptr& x) {
-  const auto wanted = read_window(*x);
-  if (!wanted) return;
-  const auto answer = [x, w = *wanted](const event_reader::events& all) {
-    DeviceTrace out;
-    for (const auto& e : all)
-      if (w.has(e.at_ms())) add_device_actions(e, out);
-    w.cut(out, *out.mutable_device_info_list());
-    x->answer(out);
-  };
-  event_reader{x, events_path("clients", (*x)["ClientId"]), events_query(*wanted), answer}.read();
+task<DeviceTrace> trace_device(const exchange& x) {
+  const auto w = read_window(x);
+  if (!w) co_return w.error();
+  const auto all = co_await read_events(x, events_path("clients", x["ClientId"]), events_query(*w));
+  DeviceTrace out;
+  for (const auto& e : all)
+    if (w->has(e.at_ms())) add_device_actions(e, out);
+  w->cut(out, *out.mutable_device_info_list());
+  co_return out;
 }
 
-void trace_messages_in_history(const exchange_ptr& x, const window& w) {
-  const auto answer = [x, w](const event_reader::events& all) {
-    MessageTrace out;
-    for (const auto& e : all)
-      if (e.what() == "sent" || (e.what() == "published" && e.reason() == "client"))
-        fill(e, *out.add_message_of_client_list());
-    w.cut(out, *out.mutable_message_of_client_list());
-    x->answer(out);
-  };
-  event_reader{x, events_path("clients", (*x)["ClientId"]), events_query(w) + "&messages=true",
-               answer}
-      .read();
+task<MessageTrace> messages_in_history(const exchange& x, window w) {
+  const auto all = co_await read_events(x, events_path("clients", x["ClientId"]),
+                                        events_query(w) + "&messages=true");
+  MessageTrace out;
+  for (const auto& e : all)
+    if (e.what() == "sent" || (e.what() == "published" && e.reason() == "client"))
+      fill(e, *out.add_message_of_client_list());
+  co_return out;
 }
 
 // QueryMqttTraceMessagePublish and QueryMqttTraceMessageSubscribe.
-void trace_one_message(const exchange_ptr& x) {
-  if (!x->node->has_history)
-    return x->refuse({400, "UnsupportedOperation",
-                      "The action " + x->given.action +
+task<MessageSteps> trace_one_message(const exchange& x) {
+  if (!x.has_history())
+    co_return refusal(400, "UnsupportedOperation",
+                      "The action " + x.given.action +
                           " needs history.enabled and history.topics. Instead, you can trace the "
-                          "client that sends or receives the message: `dunlin trace client ID`."});
+                          "client that sends or receives the message: `dunlin trace client ID`.");
   for (const char* name : {"InstanceId", "MsgId"})
-    if (!x->given.has(name))
-      return x->refuse(
-          wrong_parameter("the parameter " + std::string(name) + " is missing or empty"));
-  const bool of_receivers = x->given.action.ends_with("Subscribe");
-  const auto wanted = read_window(*x, of_receivers);
-  if (!wanted) return;
-  const auto is_wanted = [of_receivers,
-                          client = std::string((*x)["ClientId"])](const api::ClientEvent& e) {
+    if (!x.given.has(name))
+      co_return wrong_parameter("the parameter " + std::string(name) + " is missing or empty");
+  const bool of_receivers = x.given.action.ends_with("Subscribe");
+  const auto w = read_window(x, of_receivers);
+  if (!w) co_return w.error();
+  const auto is_wanted = [of_receivers, client = x["ClientId"]](const api::ClientEvent& e) {
     return of_receivers ? e.what() == "sent" && (client.empty() || e.client_id() == client)
                         : e.what() == "published";
   };
-  const auto answer = [x, of_receivers, w = *wanted](const event_reader::events& all) {
-    MessageSteps out;
-    for (const auto& e : all) fill(e, *out.add_message_trace_lists());
-    if (of_receivers) w.cut(out, *out.mutable_message_trace_lists());
-    x->answer(out);
-  };
-  event_reader{x, events_path("messages", (*x)["MsgId"]), events_query(*wanted), answer, is_wanted}
-      .read();
+  const auto all =
+      co_await read_events(x, events_path("messages", x["MsgId"]), events_query(*w), is_wanted);
+  MessageSteps out;
+  for (const auto& e : all) fill(e, *out.add_message_trace_lists());
+  if (of_receivers) w->cut(out, *out.mutable_message_trace_lists());
+  co_return out;
 }
 
 // Messages of MQTT have no ID, so the number of the event stands there.
@@ -216,52 +195,53 @@ void fill(const api::TraceEvent& from, MessageTrace::One& to) {
   (from.what() == "in" ? pub_mqtt : push_online).fill(to);
 }
 
-void read_trace(const exchange_ptr& x, const window& w, uint32_t id, uint64_t after,
-                const std::shared_ptr<MessageTrace>& out) {
+task<MessageTrace> messages_in_trace(const exchange& x, window w, uint32_t id) {
   constexpr int page_events = 1000;
-  const std::string query =
-      "max=" + std::to_string(page_events) + "&after=" + std::to_string(after);
-  x->ask_query(
-      "GET", "/api/v1/traces/" + std::to_string(id) + "/events", query,
-      [=](const std::string& body) {
-        api::TraceEvents page;
-        api::from_answer(body, page);
-        for (const auto& e : page.events()) {
-          if (e.packet() != "PUBLISH" || !w.has(e.at_ms())) continue;
-          auto& one = *out->add_message_of_client_list();
-          one.set_client_id((*x)["ClientId"]);
-          fill(e, one);
-        }
-        if (page.events_size() == page_events && page.events().rbegin()->at_ms() <= w.end_ms)
-          return read_trace(x, w, id, static_cast<uint64_t>(page.next()), out);
-        if (out->message_of_client_list().empty() && x->node->has_history)
-          return trace_messages_in_history(x, w);
-        w.cut(*out, *out->mutable_message_of_client_list());
-        x->answer(*out);
-      });
+  MessageTrace out;
+  for (uint64_t after = 0;;) {
+    const auto page = co_await x.ask_query<api::TraceEvents>(
+        "/api/v1/traces/" + std::to_string(id) + "/events",
+        "max=" + std::to_string(page_events) + "&after=" + std::to_string(after));
+    for (const auto& e : page.events()) {
+      if (e.packet() != "PUBLISH" || !w.has(e.at_ms())) continue;
+      auto& one = *out.add_message_of_client_list();
+      one.set_client_id(x["ClientId"]);
+      fill(e, one);
+    }
+    const bool has_more =
+        page.events_size() == page_events && page.events().rbegin()->at_ms() <= w.end_ms;
+    if (!has_more) co_return out;
+    after = static_cast<uint64_t>(page.next());
+  }
+}
+
+// Gives the ID of the client's newest trace.
+task<std::optional<uint32_t>> find_newest_trace(const exchange& x) {
+  const auto all = co_await x.ask<api::Traces>("GET", "/api/v1/traces");
+  std::optional<uint32_t> newest;
+  for (const auto& t : all.traces())
+    if (t.client_id() == x["ClientId"] && t.id() > newest.value_or(0)) newest = t.id();
+  co_return newest;
 }
 
 // A trace comes first, since it has all topics. Without a trace or history, an empty list
 // would look like a client without messages.
-void trace_messages(const exchange_ptr& x) {
-  auto wanted = read_window(*x);
-  if (!wanted) return;
+task<MessageTrace> trace_messages(const exchange& x) {
+  auto w = read_window(x);
+  if (!w) co_return w.error();
   // A busy client may add events faster than they are read.
-  wanted->end_ms = std::min(wanted->end_ms, static_cast<double>(x->node->now_ms()));
-  x->ask("GET", "/api/v1/traces", "", [x, w = *wanted](const std::string& body) {
-    api::Traces all;
-    api::from_answer(body, all);
-    uint32_t newest = 0;
-    for (const auto& t : all.traces())
-      if (t.client_id() == (*x)["ClientId"]) newest = std::max(newest, t.id());
-    if (newest == 0 && x->node->has_history) return trace_messages_in_history(x, w);
-    if (newest == 0)
-      return x->refuse(
-          {404, "ResourceNotFound",
-           "the node records the messages of a client only while a trace runs: `dunlin "
-           "trace client ID` starts one"});
-    read_trace(x, w, newest, 0, std::make_shared<MessageTrace>());
-  });
+  w->end_ms = std::min(w->end_ms, static_cast<double>(x.node.now_ms()));
+  const std::optional<uint32_t> trace = co_await find_newest_trace(x);
+  if (!trace && !x.has_history())
+    co_return refusal(404, "ResourceNotFound",
+                      "the node records the messages of a client only while a trace runs: `dunlin "
+                      "trace client ID` starts one");
+  MessageTrace out;
+  if (trace) out = co_await messages_in_trace(x, *w, *trace);
+  if (out.message_of_client_list().empty() && x.has_history())
+    out = co_await messages_in_history(x, *w);
+  w->cut(out, *out.mutable_message_of_client_list());
+  co_return out;
 }
 
 }  // namespace

@@ -10,5 +10,6 @@ dunlin_test(
         "//broker/api",
         "//broker/product",
         "//proto:config",
+        "//tests/fakes:fake_provider",
     ],
 )

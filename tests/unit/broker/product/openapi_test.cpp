@@ -8,6 +8,8 @@
 #include <string>
 #include <vector>
 
+#include "tests/fakes/fake_provider.hpp"
+
 namespace dunlin::product {
 namespace {
 
@@ -17,27 +19,31 @@ class OpenApi : public ::testing::Test {
  protected:
   OpenApi() {
     keys_->add("key", "secret");
-    configured_.set_instance("inst");
-    configured_.add_topics("home");
-    const auto calls = std::make_shared<api::catalog_calls>();
-    calls->items = [this] { return items_.get(); };
-    calls->on_worker = [](const std::function<void()>& f) { f(); };
-    api_ = make_openapi({.ask =
-                             [this](const api::request& r, const api::respond& done) {
-                               asked_.push_back(r.method + " " + r.path);
-                               done(node_answer_);
-                             },
-                         .configured = [this] { return configured_; },
-                         .keys = [this] { return keys_; },
-                         .now_ms = [] { return now_ms; },
-                         .new_id = [this] { return "id" + std::to_string(++ids_); },
-                         .catalog_calls = calls});
+    node_.start_ms = now_ms;
+    node_.settings->values.mutable_product()->set_instance("inst");
+    node_.settings->values.mutable_product()->add_topics("home");
+    node_.fake_catalog.store = items_.get();
+    node_.fake_catalog.product_keys = keys_;
+    const auto handle = [this](api::request r) { return answer_as_node(std::move(r)); };
+    for (const char* method : {"GET", "POST", "DELETE"})
+      for (const char* rest : {"{a}", "{a}/{b}", "{a}/{b}/{c}", "{a}/{b}/{c}/{d}"})
+        routes_.add(method, std::string("/api/v1/") + rest, api::right::none, handle)
+            .query({api::param::text("from"), api::param::text("max"), api::param::text("skip"),
+                    api::param::text("ca"), api::param::text("sinceMs"),
+                    api::param::text("untilMs")});
+  }
+  task<api::response> answer_as_node(api::request r) {
+    asked_.push_back(r.method + " " + r.path);
+    if (r.early_response)
+      *r.early_response = [] { return api::error_response(504, "unconfirmed"); };
+    if (node_waits_) co_await api::callback<>([this](auto& done) { waiting_.push_back(done); });
+    co_return node_answer_;
   }
   // Signs the call as the older SDKs do. `parameters`: "A=1&B=2", encoded.
-  api::response call(const std::string& action, const std::string& parameters,
-                     const std::string& nonce = "") {
+  api::request sign(const std::string& action, const std::string& parameters,
+                    const std::string& nonce = "") {
     std::string query = "Action=" + action + "&Version=2020-04-20&AccessKeyId=key&SignatureNonce=" +
-                        (nonce.empty() ? std::to_string(++ids_) : nonce) +
+                        (nonce.empty() ? std::to_string(++nonces_) : nonce) +
                         "&Timestamp=2026-01-02T03%3A04%3A05Z&" + parameters;
     std::multimap<std::string, std::string> sorted;
     const auto form = api::parse_form(query);
@@ -48,22 +54,26 @@ class OpenApi : public ::testing::Test {
           (text.empty() ? "" : "&") + api::percent_encode(name) + "=" + api::percent_encode(value);
     query += "&Signature=" +
              api::percent_encode(access::sign("secret&", "GET&%2F&" + api::percent_encode(text)));
-    api::response out;
+    return {.method = "GET", .path = "/", .raw_query = query};
+  }
+  api::response call(const std::string& action, const std::string& parameters,
+                     const std::string& nonce = "") {
     asked_.clear();
-    api_.dispatch({.method = "GET", .path = "/", .raw_query = query},
-                  [&out](api::response r) { out = std::move(r); });
-    return out;
+    return fakes::serve_now(api_, sign(action, parameters, nonce));
   }
 
   std::shared_ptr<access::product_keys> keys_ =
       std::make_shared<access::product_keys>(std::vector<std::string>{"home"});
   const std::unique_ptr<catalog::store> items_ =
       catalog::open({.path = ::testing::TempDir() + "/openapi"}).value();
-  proto::Product configured_;
   std::vector<std::string> asked_;
   api::response node_answer_{200, "application/json", R"({"secret": "s"})"};
-  api::router api_;
-  int ids_ = 0;
+  fakes::fake_provider node_;
+  api::router routes_;
+  const api::router api_ = make_openapi(node_, routes_);
+  int nonces_ = 0;
+  bool node_waits_ = false;
+  std::vector<std::function<void()>> waiting_;  // each lets the node respond to one request
 };
 
 struct expected_call {
@@ -214,6 +224,33 @@ TEST_F(OpenApi, WhatIsWrongHasTheCodesOfTheProduct) {
   const auto busy = call("CloseConnection", "InstanceId=inst&ClientId=a");
   EXPECT_EQ(busy.status, 503);
   EXPECT_NE(busy.body.find("busy. Hint: try again"), std::string::npos);
+}
+TEST_F(OpenApi, CallsTakeTheirTurnsInOrderAlsoAfterOneIsDestroyed) {
+  constexpr size_t calls = 5000;
+  size_t responses = 0;
+  node_waits_ = true;
+  node_answer_ = api::error_response(503, "busy");
+  for (size_t i = 0; i < calls; ++i)
+    api_.serve(sign("CreateGroupId", "InstanceId=inst&GroupId=GID_" + std::to_string(i)),
+               [&responses](const api::response&) { ++responses; });
+  EXPECT_EQ(asked_.size(), 1u);
+  node_waits_ = false;
+  waiting_.clear();
+  EXPECT_EQ(responses, calls - 1);
+  ASSERT_EQ(asked_.size(), calls);
+  for (size_t i = 0; i < calls; ++i)
+    ASSERT_EQ(asked_[i], "GET /api/v1/resources/GID_" + std::to_string(i));
+}
+TEST_F(OpenApi, AnEarlyResponseHasTheFormOfTheProduct) {
+  node_waits_ = true;
+  api::request r = sign("SendMessage", "InstanceId=inst&MqttTopic=home&Payload=x");
+  const auto early = r.early_response = std::make_shared<std::function<api::response()>>();
+  api_.serve(std::move(r), [](const api::response&) {});
+  ASSERT_TRUE(*early);
+  const api::response given = (*early)();
+  EXPECT_EQ(given.status, 503);
+  EXPECT_NE(given.body.find("ServiceUnavailable"), std::string::npos) << given.body;
+  EXPECT_NE(given.body.find("\"RequestId\":\"id"), std::string::npos) << given.body;
 }
 TEST_F(OpenApi, ErrorsOfTheServerGetTheFormThatTheSdksRead) {
   const auto r = in_form_of_the_product(api::error_response(413, "too long", "a limit"));
