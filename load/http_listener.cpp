@@ -9,11 +9,10 @@ std::string http_listener::start(const std::string& address, const char* method,
                                  handler h) {
   if (!configuration::parse_address(address)) return address + ": write it as IP:PORT";
   api::router routes;
-  routes.add(method, path, api::right::none,
-             [h = std::move(h)](const api::request& r, const api::respond& done) {
-               const auto text = h(r.body);
-               done(api::text_response(text ? 200 : 400, text.value_or("invalid body\n")));
-             });
+  routes.add(method, path, api::right::none, [h = std::move(h)](const api::request& r) {
+    const auto text = h(r.body);
+    return api::respond_with(api::text_response(text ? 200 : 400, text.value_or("invalid body\n")));
+  });
   proto::Http config;
   config.set_address(address);
   auto started = api::http_server::start(config, std::move(routes));

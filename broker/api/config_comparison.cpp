@@ -52,20 +52,23 @@ std::multiset<std::set<std::string>> entries_of(const Configuration& c, const Co
 }
 
 // A node that does not answer does not differ.
-auto ask_to_compare(const node_provider& node, const router& routes, const request& r,
+task<bool> differs_at_node(provider& p, const router& routes, std::string node, request r,
+                           body_comparison differ) {
+  const response mine = co_await routes.dispatch(r);
+  const response theirs = co_await p.cluster->ask(node, r);
+  co_return theirs.status == 200 && differ(mine.body, theirs.body);
+}
+
+auto ask_to_compare(provider& p, const router& routes, const request& r,
                     const body_comparison& differ) {
-  return [&node, &routes, r, differ](const std::string& name, const node_question::answer& done) {
-    routes.dispatch(r, [&node, name, r, differ, done](const response& mine) {
-      node.ask_node(name, r, [mine, differ, done](const response& theirs) {
-        done(theirs.status == 200 && differ(mine.body, theirs.body));
-      });
-    });
+  return [&p, &routes, r, differ](const std::string& node) {
+    return differs_at_node(p, routes, node, r, differ);
   };
 }
 
-auto ask_for_list(const node_provider& node, const router& routes, const std::string& list) {
+auto ask_for_list(provider& p, const router& routes, const std::string& list) {
   const request r{.method = "GET", .path = "/api/v1/config", .query = {{"prefix", list}}};
-  return ask_to_compare(node, routes, r, [list](const auto& mine, const auto& theirs) {
+  return ask_to_compare(p, routes, r, [list](const auto& mine, const auto& theirs) {
     Configuration a, b;
     if (from_answer(mine, a) || from_answer(theirs, b)) return false;
     return entries_of(a, b, list) != entries_of(b, a, list);
@@ -74,17 +77,15 @@ auto ask_for_list(const node_provider& node, const router& routes, const std::st
 
 }  // namespace
 
-void compare_configurations(const std::shared_ptr<node_provider>& p, const router& routes) {
+void compare_configurations(provider& p, const router& routes) {
   using operate::member_facts;
-  const node_provider& node = *p;  // owns the watches
   const request roles{.method = "GET", .path = "/api/v1/roles"};
-  watch_nodes(p, {[&node] { return node.configuration()->values.access().roles_size() > 0; },
-                  ask_to_compare(node, routes, roles, roles_differ), &member_facts::other_roles});
-  watch_nodes(p, {[&node] { return node.configuration()->values.rules_size() > 0; },
-                  ask_for_list(node, routes, "rules."), &member_facts::other_rules});
-  watch_nodes(p,
-              {[&node] { return node.configuration()->values.topics().shared_groups_size() > 0; },
-               ask_for_list(node, routes, "topics.shared_groups."), &member_facts::other_groups});
+  watch_nodes(p, {[&p] { return p.configuration()->values.access().roles_size() > 0; },
+                  ask_to_compare(p, routes, roles, roles_differ), &member_facts::other_roles});
+  watch_nodes(p, {[&p] { return p.configuration()->values.rules_size() > 0; },
+                  ask_for_list(p, routes, "rules."), &member_facts::other_rules});
+  watch_nodes(p, {[&p] { return p.configuration()->values.topics().shared_groups_size() > 0; },
+                  ask_for_list(p, routes, "topics.shared_groups."), &member_facts::other_groups});
 }
 
 }  // namespace dunlin::api

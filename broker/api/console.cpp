@@ -48,23 +48,23 @@ response answer_with(const console::page& p, const request& q) {
 
 // The files tell nothing about the node, so everybody gets them. Their scripts ask the API with the
 // key that a person has typed in.
-void add_console(router& r, const std::shared_ptr<const config_provider>& node) {
+void add_console(router& r, provider& node) {
   for (const auto& p : console::pages()) {
     const bool first = p.name == "index.html";
     r.add("GET", "/console/" + std::string(first ? "" : p.name), right::none,
-          [&p](const request& q, const respond& done) { done(answer_with(p, q)); });
+          [&p](const request& q) { return respond_with(answer_with(p, q)); });
   }
   // Tells no more than a 401 would, and keeps that error out of the browser's log.
-  r.add("GET", "/console/login", right::none, [node](const request&, const respond& done) {
-    const bool has_keys = node->configuration()->values.http().keys_size() > 0;
-    done({200,
-          "application/json",
-          has_keys ? R"({"keyRequired":true})" : R"({"keyRequired":false})",
-          {{"Cache-Control", "no-store"}}});
+  r.add("GET", "/console/login", right::none, [&node](const request&) {
+    const bool has_keys = node.configuration()->values.http().keys_size() > 0;
+    return respond_with({200,
+                         "application/json",
+                         has_keys ? R"({"keyRequired":true})" : R"({"keyRequired":false})",
+                         {{"Cache-Control", "no-store"}}});
   });
   for (const char* path : {"/", "/console"})
-    r.add("GET", path, right::none, [](const request&, const respond& done) {
-      done({302, "text/plain", "", {{"Location", "/console/"}}});
+    r.add("GET", path, right::none, [](const request&) {
+      return respond_with({302, "text/plain", "", {{"Location", "/console/"}}});
     });
 }
 

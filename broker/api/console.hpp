@@ -5,13 +5,11 @@
 //   add_console(routes, provider);
 #pragma once
 
-#include <memory>
-
 #include "broker/api/http/route_table.hpp"
 #include "broker/api/provider.hpp"
 
 namespace dunlin::api {
 
-void add_console(router& r, const std::shared_ptr<const config_provider>& node);
+void add_console(router& r, provider& node);
 
 }  // namespace dunlin::api

@@ -3,14 +3,13 @@
 #include <map>
 
 #include "broker/api/gather.hpp"
-#include "broker/api/http/proto_json.hpp"
 #include "broker/api/routes.hpp"
 
 namespace dunlin::api {
 namespace {
 
 // `all` has the pages of several sources, which overlap, and `next` if one of them has more.
-response audit_page(const audit_query& what, Audit all) {
+Audit audit_page(const audit_query& what, Audit all) {
   std::map<std::string, AuditEntry, std::greater<>> by_id;
   for (const AuditEntry& e : all.changes())
     if (what.matches(e)) by_id.emplace(e.id(), e);
@@ -21,40 +20,33 @@ response audit_page(const audit_query& what, Audit all) {
     *all.add_changes() = entry;
     if (has_more) all.set_next(id);
   }
-  return json_response(all);
+  return all;
 }
 
-void list_audit(const std::shared_ptr<const node_provider>& p, const request& r,
-                const respond& done) {
+task<Audit> list_audit(provider& p, request r) {
   const bool of_cluster = r.is_true("cluster");
   // By default, one node's log is not paged.
   const size_t most = of_cluster || r.query.contains("max") ? r.number("max") : SIZE_MAX;
   const audit_query what{r.text("kind"), r.text("contains"), r.text("from"), most,
                          r.is_true("ignoreCase")};
-  if (!of_cluster || r.from_node) return done(audit_page(what, p->changes->show()));
-  gather<Audit>(p, r, done, [p, what, done](const gathered<Audit>& others) {
-    Audit all = p->changes->show();
-    for (const auto& [node, there] : others.responses) all.MergeFrom(there);
-    for (const std::string& node : others.missing()) all.add_not_heard(node);
-    if (!p->stored_audit) return done(audit_page(what, std::move(all)));
+  if (!of_cluster || r.from_node) co_return audit_page(what, p.changes.show());
+  const gathered<Audit> others = co_await gather<Audit>(p, r);
+  Audit all = p.changes.show();
+  for (const auto& [node, there] : others.responses) all.MergeFrom(there);
+  for (const std::string& node : others.missing()) all.add_not_heard(node);
+  if (p.database) {
     audit_query one_more = what;
     ++one_more.most;
-    p->stored_audit(
-        one_more, [what, all = std::move(all), done](const absl::StatusOr<Audit>& stored) mutable {
-          if (stored.ok())
-            all.MergeFrom(*stored);
-          else
-            all.set_database_error(clean(std::string(stored.status().message())));
-          done(audit_page(what, std::move(all)));
-        });
-  });
+    all.MergeFrom(co_await p.database->audit(one_more));
+  }
+  co_return audit_page(what, std::move(all));
 }
 
 }  // namespace
 
-void add_audit(router& r, const std::shared_ptr<const node_provider>& p) {
+void add_audit(router& r, provider& p) {
   r.add("GET", "/api/v1/audit", right::operate, with(p, list_audit))
-      .describe<Audit>(
+      .describe(
           "The audit log: changes, secret reads and issued tokens; with cluster=true those of all "
           "nodes.")
       .query({param::whole_cluster(),

@@ -1,8 +1,7 @@
 // The longest backlogs: their periodic measurement, and their route.
-#include <atomic>
-#include <utility>
+#include <algorithm>
 
-#include "broker/api/http/proto_json.hpp"
+#include "broker/api/describe.hpp"
 #include "broker/api/routes.hpp"
 
 namespace dunlin::api {
@@ -22,40 +21,43 @@ std::vector<operate::receiver_backlog> unread_of(const std::vector<rules::topic_
   return all;
 }
 
-// A disk that hangs must not collect requests.
-struct open_measurements {
-  std::atomic<bool> receivers{false}, queues{false};
-};
-
-void measure_backlogs(const std::shared_ptr<const node_provider>& p,
-                      const std::shared_ptr<open_measurements>& open) {
-  if (p->find_backlogs && !open->receivers.exchange(true))
-    p->find_backlogs([board = p->backlogs, open, now_ms = p->monotonic_ms()](const auto& all) {
-      if (all.ok()) board->update(*all, now_ms);
-      open->receivers = false;
-    });
-  if (p->queue && !open->queues.exchange(true))
-    p->queue->describe([board = p->backlogs, open](const std::vector<rules::topic_status>& all) {
-      board->update_queues(unread_of(all));
-      open->queues = false;
-    });
-  p->after(std::chrono::milliseconds(backlog_board::every_ms),
-           [p, open] { measure_backlogs(p, open); });
+task<> measure_receiver_backlogs(provider& p) {
+  const uint64_t now_ms = p.monotonic_ms();
+  auto measurement = p.database ? p.database->backlogs() : p.topics->backlogs();
+  const auto all = co_await attempt(std::move(measurement));
+  if (all) p.backlogs.update(*all, now_ms);
 }
 
-void list_backlogs(const node_provider& p, const request&, const respond& done) {
-  done(json_response(p.backlogs->show()));
+task<> measure_queue_backlogs(provider& p) {
+  p.backlogs.update_queues(unread_of(co_await describe_queues(p)));
 }
+
+// Skips the turns during which a measurement runs: a disk that hangs must not collect requests.
+task<> keep_measuring(provider& p, task<> (*measure)(provider&)) {
+  constexpr uint64_t every_ms = backlog_board::every_ms;
+  for (;;) {
+    const uint64_t began_ms = p.monotonic_ms();
+    co_await measure(p);
+    const uint64_t took_ms = p.monotonic_ms() - began_ms;
+    co_await sleep_for(p, std::chrono::milliseconds(every_ms - took_ms % every_ms));
+  }
+}
+
+task<Backlogs> list_backlogs(provider& p, request) { co_return p.backlogs.show(); }
 
 }  // namespace
 
-void watch_backlogs(const std::shared_ptr<const node_provider>& p) {
-  measure_backlogs(p, std::make_shared<open_measurements>());
+task<> watch_backlogs(provider& p) {
+  std::vector<task<>> loops;
+  if (p.configuration()->values.store().sessions() != proto::Store::MEMORY)
+    loops.push_back(keep_measuring(p, measure_receiver_backlogs));
+  if (p.queue) loops.push_back(keep_measuring(p, measure_queue_backlogs));
+  return when_all(std::move(loops));
 }
 
-void add_backlogs(router& r, const std::shared_ptr<const node_provider>& p) {
+void add_backlogs(router& r, provider& p) {
   r.add("GET", "/api/v1/backlogs", right::read, with(p, list_backlogs))
-      .describe<Backlogs>(
+      .describe(
           "The ten longest backlogs of the node, or with PostgreSQL of the cluster, and the unread "
           "messages that the embedded queue will soon delete.");
 }

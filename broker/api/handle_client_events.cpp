@@ -16,10 +16,10 @@ constexpr size_t recent_events_max = 10'000;  // of one client, from the memory
 // In not_heard, between nodes: the events are needed only if the shared history cannot be read.
 constexpr const char* fallback_mark = "(fallback)";
 
-ClientEvents read(const client_provider& p, const std::string& client_id) {
+ClientEvents read(const provider& p, const std::string& client_id) {
   ClientEvents out;
   int64_t last_us = 0;
-  const std::string node = clean(p.node().name);
+  const std::string node = clean(p.name());
   for (const operate::client_event& e : p.events->of(client_id, recent_events_max)) {
     ClientEvent& to = *out.add_events();
     to.set_at_ms(static_cast<double>(e.at_ms));
@@ -59,20 +59,17 @@ void add_stored_drops(const operate::stored_client& c, ClientEvents& to) {
 }
 
 // Adds what the client's session knows. In the postgresql mode the first node reads its row.
-void with_drops(const std::shared_ptr<const client_provider>& p, const request& r, ClientEvents all,
-                const std::function<void(ClientEvents)>& then) {
+task<ClientEvents> with_drops(provider& p, request r, ClientEvents all) {
   const std::string& id = r.parameters.at("id");
-  if (p->stored_receiver && !r.from_node)
-    return p->stored_receiver(id, [all, then](const auto& row) mutable {
-      if (!row.ok()) all.add_not_heard("(database)");
-      if (row.ok() && *row) add_stored_drops(**row, all);
-      then(std::move(all));
-    });
-  if (!p->client) return then(std::move(all));
-  p->client(id, [all, then](const std::optional<operate::session_facts>& f) mutable {
-    if (f) add_drops(f->drops, all);
-    then(std::move(all));
-  });
+  if (p.database && !r.from_node) {
+    const auto row = co_await attempt(p.database->find_receiver(id));
+    if (!row) all.add_not_heard("(database)");
+    if (row && *row) add_stored_drops(**row, all);
+  } else {
+    const auto session = co_await attempt(p.clients->find(id));
+    if (session) add_drops(session->drops, all);
+  }
+  co_return all;
 }
 
 ClientEvents to_events(const operate::history_page& page) {
@@ -99,19 +96,23 @@ ClientEvents to_events(const operate::history_page& page) {
   return out;
 }
 
-// Gives nothing if the store fails or is stalled.
-void read_history(const client_provider& p, operate::history_query q,
-                  const std::function<void(std::optional<ClientEvents>)>& then) {
-  const auto answered = std::make_shared<std::atomic<bool>>(false);
-  p.after(std::chrono::seconds(q.most == 0 ? 2 : 5), [answered, then] {
-    if (!answered->exchange(true)) then({});
-  });
+failure history_unreadable() {
+  return error_response(503, "the history cannot be read",
+                        "try again; the log event history_not_stored has the reason");
+}
+
+task<ClientEvents> query_history(provider& p, operate::history_query q) {
   if (q.most > 0) ++q.most;  // to learn whether there is a further page
-  p.recorder->query(std::move(q),
-                    [answered, then](const absl::StatusOr<operate::history_page>& page) {
-                      if (!answered->exchange(true))
-                        then(page.ok() ? std::optional(to_events(*page)) : std::nullopt);
-                    });
+  const auto page = co_await callback<absl::StatusOr<operate::history_page>>(
+      [&](auto& done) { p.recorder->query(std::move(q), done); });
+  if (!page.ok()) co_return history_unreadable();
+  co_return to_events(*page);
+}
+
+// Also fails if the store is stalled.
+task<ClientEvents> read_history(provider& p, operate::history_query q) {
+  const std::chrono::seconds timeout(q.most == 0 ? 2 : 5);
+  return with_timeout(p, timeout, query_history(p, std::move(q)), history_unreadable());
 }
 
 void add_events_of(gathered<ClientEvents> others, bool has_shared, ClientEvents& all) {
@@ -176,72 +177,64 @@ operate::history_query read_history_query(const request& r) {
 }
 
 // With a shared history, the other nodes write what they have pending. Then this one reads.
-void gather_events(const std::shared_ptr<const client_provider>& p, const request& r,
-                   const operate::history_query& q, const respond& done) {
+task<ClientEvents> gather_events(provider& p, request r, operate::history_query q) {
   const bool of_client = q.message_id.empty();
-  const bool is_stored = p->recorder && (!of_client || p->recorder->selects_client(q.client_id));
-  const bool is_shared = is_stored && p->recorder->is_shared();
-  const auto finish = [q, done](ClientEvents all) {
-    cut(all, q);
-    done(json_response(all));
-  };
-  gather<ClientEvents>(p, r, done, [=](const gathered<ClientEvents>& others) {
-    const auto join = [=](ClientEvents all, bool has_shared = false) {
-      add_events_of(others, has_shared, all);
-      if (!of_client) return finish(std::move(all));
-      with_drops(p, r, std::move(all), finish);
-    };
-    if (!is_stored) return join(read(*p, q.client_id));
-    if (is_shared && r.from_node)
-      return read_history(
-          *p, {.client_id = q.client_id}, [=](const std::optional<ClientEvents>& written) {
-            ClientEvents recent = of_client ? read(*p, q.client_id) : ClientEvents();
-            if (written) recent.MergeFrom(*written);
-            recent.add_not_heard(fallback_mark);
-            join(std::move(recent));
-          });
-    read_history(*p, q, [=](std::optional<ClientEvents> stored) {
-      if (stored) return join(std::move(*stored), is_shared);
-      if (!of_client)
-        return done(error_response(503, "the history cannot be read",
-                                   "try again; the log event history_not_stored has the reason"));
-      ClientEvents recent = read(*p, q.client_id);
-      recent.add_not_heard("(history)");
-      join(std::move(recent));
-    });
-  });
+  const bool is_stored = p.recorder && (!of_client || p.recorder->selects_client(q.client_id));
+  const bool is_shared = is_stored && p.recorder->is_shared();
+  gathered<ClientEvents> others = co_await gather<ClientEvents>(p, r);
+
+  ClientEvents all;
+  bool has_shared = false;
+  if (!is_stored) {
+    all = read(p, q.client_id);
+  } else if (is_shared && r.from_node) {
+    const operate::history_query no_events{.client_id = q.client_id};
+    const result<ClientEvents> written = co_await attempt(read_history(p, no_events));
+    if (of_client) all = read(p, q.client_id);
+    if (written) all.MergeFrom(*written);
+    all.add_not_heard(fallback_mark);
+  } else {
+    result<ClientEvents> stored = co_await attempt(read_history(p, q));
+    if (!stored && !of_client) co_return stored;
+    has_shared = stored && is_shared;
+    all = stored ? *std::move(stored) : read(p, q.client_id);
+    if (!stored) all.add_not_heard("(history)");
+  }
+
+  add_events_of(std::move(others), has_shared, all);
+  if (of_client) all = co_await with_drops(p, std::move(r), std::move(all));
+  cut(all, q);
+  co_return all;
 }
 
-void list_client_events(const std::shared_ptr<const client_provider>& p, const request& r,
-                        const respond& done) {
+task<ClientEvents> list_client_events(provider& p, request r) {
   operate::history_query q = read_history_query(r);
   q.client_id = r.parameters.at("id");
   if (!r.is_true("messages")) q.level = operate::history_level::session;
-  gather_events(p, r, q, done);
+  return gather_events(p, std::move(r), std::move(q));
 }
 
-void list_message_events(const std::shared_ptr<const client_provider>& p, const request& r,
-                         const respond& done) {
+task<ClientEvents> list_message_events(provider& p, request r) {
+  if (!p.recorder)
+    co_return error_response(404, "history is off",
+                             "set history.enabled and history.topics, and restart the node");
   operate::history_query q = read_history_query(r);
   q.message_id = r.parameters.at("id");
-  if (!p->recorder)
-    return done(error_response(404, "history is off",
-                               "set history.enabled and history.topics, and restart the node"));
-  gather_events(p, r, q, done);
+  co_return co_await gather_events(p, std::move(r), std::move(q));
 }
 
 }  // namespace
 
-void add_client_events(router& r, const std::shared_ptr<const client_provider>& p) {
+void add_client_events(router& r, provider& p) {
   const query_parameter since = param::timestamp_ms("sinceMs", 0).about("The start of the period.");
   const query_parameter until =
       param::timestamp_ms("untilMs", INT64_MAX).about("The end of the period.");
   r.add("GET", "/api/v1/clients/{id}/events", right::read, with(p, list_client_events))
-      .describe<ClientEvents>("The latest events of a client.")
+      .describe("The latest events of a client.")
       .query({param::page_size(), since, until, event_cursor(),
               param::boolean("messages").about("Includes the events of messages.")});
   r.add("GET", "/api/v1/messages/{id}/events", right::read, with(p, list_message_events))
-      .describe<ClientEvents>("The history of a message or command.")
+      .describe("The history of a message or command.")
       .query({param::page_size(), since, until, event_cursor()});
 }
 

@@ -4,6 +4,7 @@
 #include "broker/api/describe.hpp"
 #include "broker/api/http/proto_json.hpp"
 #include "broker/api/routes.hpp"
+#include "broker/api/rule_provider.hpp"
 #include "proto/api.pb.h"
 
 namespace dunlin::api {
@@ -63,76 +64,68 @@ Cluster describe_cluster(const operate::cluster_facts& f, int64_t now_ms) {
 
 namespace {
 
-response alone() {
+failure alone() {
   return error_response(404, "this node is not part of a cluster",
                         "its configuration has no `cluster`");
 }
 
-// Answers with all that would be lost if this node went for good now.
-void empty_this_node(const node_provider& p, const operate::cluster_facts& f, const respond& done) {
+// Gives all that would be lost if this node went for good now.
+task<Health> empty_this_node(provider& p, operate::cluster_facts f) {
   const auto stays = [](const auto& m) { return m.standing == "alive" && !m.leaving; };
   if (std::ranges::none_of(f.others, stays))
-    return done(error_response(409, "no other live node can take over its sessions",
-                               "start another node; one that is leaving does not count"));
+    co_return error_response(409, "no other live node can take over its sessions",
+                             "start another node; one that is leaving does not count");
   Health left;
-  if (const uint64_t sessions = p.node().sessions; !p.empty_node())
+  if (const auto sessions = static_cast<int64_t>(p.status().sessions()); !p.empty_node())
     left.add_reasons(sessions ? std::to_string(sessions) + " sessions"
                               : "the final steps of the drain");
   for (const auto& m : f.others)
     if (!m.link || m.link->backlog_messages > 0)
       left.add_reasons("messages for node " + clean(m.name) + " (" + m.standing + ")");
-  p.rule_statuses([left, done](const std::vector<rules::rule_status>& all) mutable {
-    for (const auto& r : all)
-      if (r.type != "inbound" && r.lag > 0)
-        left.add_reasons(std::to_string(r.lag) + " messages of rule " + clean(r.id));
-    left.set_status(left.reasons().empty() ? "empty" : "draining");
-    done(json_response(left));
-  });
+  const std::vector<rules::rule_status> all = co_await p.rules->statuses();
+  for (const auto& r : all)
+    if (r.type != "inbound" && r.lag > 0)
+      left.add_reasons(std::to_string(r.lag) + " messages of rule " + clean(r.id));
+  left.set_status(left.reasons().empty() ? "empty" : "draining");
+  co_return left;
 }
 
-void empty_node(const std::shared_ptr<const node_provider>& p, const request& q,
-                const respond& done) {
-  if (!p->cluster) return done(alone());
-  p->cluster([p, q, done](const std::optional<operate::cluster_facts>& f) {
-    if (!f) return done(node_timeout());
-    const std::string& name = q.parameters.at("name");
-    if (name == f->self.name) return empty_this_node(*p, *f, done);
-    if (std::ranges::none_of(f->others, [&](const auto& m) { return m.name == name; }))
-      return done(error_response(404, "no node has the name \"" + clean(name) + '"',
-                                 "see `dunlin cluster status`"));
-    p->ask_node(name, q, done);
-  });
+task<Health> empty_node(provider& p, request r) {
+  if (!p.cluster) co_return alone();
+  const operate::cluster_facts f = co_await p.cluster->facts();
+  const std::string& name = r.parameters.at("name");
+  if (name == f.self.name) co_return co_await empty_this_node(p, f);
+  if (!std::ranges::contains(f.others, name, &operate::member_facts::name))
+    co_return error_response(404, "no node has the name \"" + clean(name) + '"',
+                             "see `dunlin cluster status`");
+  co_return failure(co_await p.cluster->ask(name, r));
 }
 
-void show_cluster(const std::shared_ptr<const node_provider>& p, const request&,
-                  const respond& done) {
-  if (!p->cluster) return done(alone());
-  p->cluster([p, done](const std::optional<operate::cluster_facts>& f) {
-    if (!f) return done(node_timeout());
-    done(json_response(describe_cluster(*f, p->now_ms())));
-  });
+task<Cluster> show_cluster(provider& p, request) {
+  if (!p.cluster) co_return alone();
+  const operate::cluster_facts f = co_await p.cluster->facts();
+  co_return describe_cluster(f, p.now_ms());
 }
 
-void remove_node(const node_provider& p, const request& r, const respond& done) {
-  if (!p.remove_node) return done(alone());
-  const std::string name = r.parameters.at("name");
-  p.remove_node(name, [done, name](bool removed) {
-    if (!removed)
-      return done(error_response(409, "no dead node has the name \"" + clean(name) + '"',
-                                 "for a running node, empty it first and then stop it"));
-    done(count_response(1));
-  });
+task<Done> remove_node(provider& p, request r) {
+  if (!p.cluster) co_return alone();
+  const std::string& name = r.parameters.at("name");
+  const bool is_removed = co_await p.cluster->remove(name);
+  if (!is_removed)
+    co_return error_response(409, "no dead node has the name \"" + clean(name) + '"',
+                             "for a running node, empty it first and then stop it");
+  co_return counted(1);
 }
 
 }  // namespace
 
-void add_cluster(router& r, const std::shared_ptr<const node_provider>& p) {
+void add_cluster(router& r, provider& p) {
   r.add("GET", "/api/v1/cluster", right::read, with(p, show_cluster))
-      .describe<Cluster>("The nodes of the cluster.");
+      .describe("The nodes of the cluster.");
   r.add("POST", "/api/v1/cluster/nodes/{name}/empty", right::operate, with(p, empty_node))
-      .describe<Health>("Migrates all of a node's sessions and data to the other nodes.");
+      .describe("Migrates all of a node's sessions and data to the other nodes.");
   r.add("DELETE", "/api/v1/cluster/nodes/{name}", right::operate, with(p, remove_node))
-      .describe<Done>("Removes a dead node from the cluster.");
+      .describe("Removes a dead node from the cluster.");
 }
 
 }  // namespace dunlin::api

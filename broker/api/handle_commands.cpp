@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <cmath>
 
-#include "broker/api/http/proto_json.hpp"
 #include "broker/api/routes.hpp"
 #include "broker/commands/search.hpp"
 #include "broker/commands/service.hpp"
@@ -16,48 +15,40 @@ namespace dunlin::api {
 namespace {
 
 constexpr uint64_t command_wait_ms_max = 60'000;
+constexpr const char* command_hint = R"(send {"topic": "lamp/set", "payload": "on"})";
 constexpr const char* bad_command_cursor = "from must be the value of next in an earlier response";
 
-response command_store_error(std::string_view why) {
-  response r = error_response(
-      503, why, "the outcome is unknown; repeat the request with the same command ID");
+failure command_store_error(std::string_view why) {
+  failure r = error_response(503, why,
+                             "the outcome is unknown; repeat the request with the same command ID");
   r.headers.emplace_back("Retry-After", "1");
   return r;
 }
 
-// Responds once: with the result, or with 503 when the store takes too long.
-class command_call {
- public:
-  command_call(respond done, std::chrono::milliseconds wait, role caller)
-      : wait_until(command::clock::now() + wait),
-        shows_replies(may(caller, right::exchange)),
-        done_(std::move(done)) {}
-
-  static std::shared_ptr<command_call> begin(const command_provider& p, const request& q,
-                                             const respond& done, uint64_t wait_ms = 0) {
-    constexpr std::chrono::seconds store_timeout{10};
-    const std::chrono::milliseconds wait(wait_ms);
-    auto call = std::make_shared<command_call>(done, wait, q.by.is);
-    p.after(wait + store_timeout, [weak = std::weak_ptr(call)] {
-      if (const auto late = weak.lock())
-        late->end(command_store_error("the command store did not respond in time"));
-    });
-    if (wait_ms > 0) *q.on_hang_up = [flag = call->wait_is_over] { *flag = true; };
-    return call;
-  }
-  void end(response r) {
-    *wait_is_over = true;
-    if (!ended->exchange(true)) std::exchange(done_, nullptr)(std::move(r));
+// What a request shares with its operations in the command service.
+struct command_call {
+  explicit command_call(const request& q, uint64_t wait_ms = 0)
+      : wait(wait_ms), shows_replies(may(q.by.is, right::exchange)) {
+    if (wait_ms > 0) *q.on_hang_up = [flag = wait_is_over] { *flag = true; };
   }
 
-  const command::clock::time_point wait_until;
-  const bool shows_replies;
-  const command::abandon_flag ended = std::make_shared<std::atomic<bool>>(false);
-  const command::abandon_flag wait_is_over = std::make_shared<std::atomic<bool>>(false);
-
- private:
-  respond done_;
+  std::chrono::milliseconds wait;  // for a final state
+  command::clock::time_point wait_until = command::clock::now() + wait;
+  bool shows_replies;
+  command::abandon_flag ended = std::make_shared<std::atomic<bool>>(false);
+  command::abandon_flag wait_is_over = std::make_shared<std::atomic<bool>>(false);
 };
+
+// Fails with 503 when the store takes too long. The service then drops what it has not begun.
+task<response> run_command_call(provider& p, command_call call, task<response> work) {
+  constexpr std::chrono::seconds store_timeout{10};
+  result<response> outcome = co_await attempt(
+      with_timeout(p, call.wait + store_timeout, std::move(work),
+                   command_store_error("the command store did not respond in time")));
+  *call.wait_is_over = true;
+  *call.ended = true;
+  co_return outcome;
+}
 
 response command_response(const command::result& r, int status, bool with_reply) {
   switch (r.what) {
@@ -78,19 +69,18 @@ response command_response(const command::result& r, int status, bool with_reply)
   }
 }
 
-void await_command(command::service& s, const std::string& client_id, const std::string& id,
-                   const std::shared_ptr<command_call>& call, int status) {
-  s.run({client_id, id, command::query{},
-         [call, status](const command::result& r) {
-           call->end(command_response(r, status, call->shows_replies));
-         },
-         call->wait_is_over, call->wait_until});
+task<response> await_command(provider& p, command_call call, std::string client_id, std::string id,
+                             int status) {
+  const auto r = co_await callback<command::result>([&](auto& done) {
+    p.commands->run({client_id, id, command::query{}, done, call.wait_is_over, call.wait_until});
+  });
+  co_return command_response(r, status, call.shows_replies);
 }
 
-// Returns what is wrong with the request, or nothing.
-std::optional<std::string> read_command(const request& q, command::request& out) {
-  CommandRequest in;
-  if (auto wrong = from_json(q.body, in)) return wrong;
+// Returns what is wrong with the request, or nothing. Takes `in` by value, so that its payload is
+// freed before the handler waits.
+std::optional<std::string> read_command(const request& q, CommandRequest in,
+                                        command::request& out) {
   if (in.has_payload() == in.has_payload_base64())
     return "a command needs exactly one of payload (text) and payloadBase64";
   if (in.has_expiry_s() && !(in.expiry_s() > 0 && in.expiry_s() <= UINT32_MAX))
@@ -114,65 +104,79 @@ std::optional<std::string> read_command(const request& q, command::request& out)
   return {};
 }
 
-void put_command(const command_provider& p, const request& q, const respond& done) {
-  const uint64_t wait_ms = q.number("wait");
+task<response> submit_command(provider& p, command_call call, command::request wanted) {
+  const auto r = co_await callback<command::result>(
+      [&](auto& done) { p.commands->submit(std::move(wanted), call.ended, done); });
+  const int status = r.what == command::outcome::applied ? 201 : 200;
+  const bool is_stored =
+      r.what == command::outcome::applied || r.what == command::outcome::unchanged;
+  if (!is_stored || call.wait.count() == 0 || is_final(r.record))
+    co_return command_response(r, status, call.shows_replies);
+  co_return co_await await_command(p, call, r.record.client_id(), r.record.id(), status);
+}
+
+task<response> put_command(provider& p, request q, CommandRequest in) {
   command::request wanted;
-  if (const auto wrong = read_command(q, wanted))
-    return done(error_response(400, *wrong, R"(send {"topic": "lamp/set", "payload": "on"})"));
-  const auto call = command_call::begin(p, q, done, wait_ms);
-  p.commands->submit(
-      std::move(wanted), call->ended, [s = p.commands, call, wait_ms](const command::result& r) {
-        const int status = r.what == command::outcome::applied ? 201 : 200;
-        const bool is_stored =
-            r.what == command::outcome::applied || r.what == command::outcome::unchanged;
-        if (!is_stored || wait_ms == 0 || is_final(r.record))
-          return call->end(command_response(r, status, call->shows_replies));
-        await_command(*s, r.record.client_id(), r.record.id(), call, status);
-      });
+  if (const auto wrong = read_command(q, std::move(in), wanted))
+    co_return error_response(400, *wrong, command_hint);
+  const command_call call(q, q.number("wait"));
+  co_return co_await run_command_call(p, call, submit_command(p, call, std::move(wanted)));
 }
 
-void get_command(const command_provider& p, const request& q, const respond& done) {
-  const uint64_t wait_ms = q.number("wait");
-  await_command(*p.commands, q.parameters.at("id"), q.parameters.at("commandId"),
-                command_call::begin(p, q, done, wait_ms), 200);
+task<response> get_command(provider& p, request q) {
+  const command_call call(q, q.number("wait"));
+  return run_command_call(
+      p, call, await_command(p, call, q.parameters.at("id"), q.parameters.at("commandId"), 200));
 }
 
-void cancel_command(const command_provider& p, const request& q, const respond& done) {
-  const auto call = command_call::begin(p, q, done);
-  const auto cancelled = [call](const command::result& r) {
-    if (r.what != command::outcome::conflict)
-      return call->end(command_response(r, is_final(r.record) ? 200 : 202, call->shows_replies));
-    call->end(error_response(409,
+task<response> cancel_in_store(provider& p, command_call call, std::string client_id,
+                               std::string id) {
+  const auto r = co_await callback<command::result>(
+      [&](auto& done) { p.commands->run({client_id, id, command::cancel{}, done, call.ended}); });
+  if (r.what == command::outcome::conflict)
+    co_return error_response(409,
                              "the command is " + std::string(command::name_of(r.record.state())),
-                             "only a queued or sent command can be cancelled"));
-  };
-  p.commands->run({q.parameters.at("id"), q.parameters.at("commandId"), command::cancel{},
-                   cancelled, call->ended});
+                             "only a queued or sent command can be cancelled");
+  co_return command_response(r, is_final(r.record) ? 200 : 202, call.shows_replies);
+}
+
+task<response> cancel_command(provider& p, request q) {
+  const command_call call(q);
+  return run_command_call(
+      p, call, cancel_in_store(p, call, q.parameters.at("id"), q.parameters.at("commandId")));
 }
 
 // `found` has one more than `most` if there is a further page.
-response command_page(const std::vector<command::Record>& found, size_t most, bool with_replies) {
+response command_page(const absl::StatusOr<std::vector<command::Record>>& found, size_t most,
+                      bool with_replies) {
+  if (!found.ok()) return try_again(std::string(found.status().message()));
   constexpr size_t page_bytes_max = 4 << 20;
   std::string json = R"({"commands":[)";
   size_t shown = 0;
-  for (; shown < std::min(most, found.size()) && json.size() < page_bytes_max; ++shown)
-    json.append(shown > 0 ? "," : "").append(command::to_json(found[shown], with_replies));
-  const std::string next = shown < found.size() ? std::to_string(found[shown].number()) : "";
+  for (; shown < std::min(most, found->size()) && json.size() < page_bytes_max; ++shown)
+    json.append(shown > 0 ? "," : "").append(command::to_json((*found)[shown], with_replies));
+  const std::string next = shown < found->size() ? std::to_string((*found)[shown].number()) : "";
   return {200, "application/json", json + R"(],"next":")" + next + "\"}\n"};
 }
 
-void list_commands(const command_provider& p, const request& q, const respond& done) {
-  const size_t most = q.number("max");
+// The service only lends the records, so the callback serializes them instead of copying them.
+task<response> read_command_page(provider& p, command::page_query page, bool with_replies) {
+  const size_t most = page.most++;  // one more, to learn whether there is a further page
+  co_return co_await callback<response>([&](auto& done) {
+    p.commands->list(std::move(page), [done, most, with_replies](const auto& found) {
+      done(command_page(found, most, with_replies));
+    });
+  });
+}
+
+task<response> list_commands(provider& p, request q) {
   command::page_query page{
-      .client_id = q.parameters.at("id"), .open = q.boolean("open"), .most = most + 1};
+      .client_id = q.parameters.at("id"), .open = q.boolean("open"), .most = q.number("max")};
   if (const std::string& from = q.text("from");
       !from.empty() && (!absl::SimpleAtoi(from, &page.from) || page.from < 0))
-    return done(error_response(400, bad_command_cursor));
-  p.commands->list(std::move(page),
-                   [call = command_call::begin(p, q, done), most](const auto& found) {
-                     call->end(found.ok() ? command_page(*found, most, call->shows_replies)
-                                          : try_again(std::string(found.status().message())));
-                   });
+    co_return error_response(400, bad_command_cursor);
+  const command_call call(q);
+  co_return co_await run_command_call(p, call, read_command_page(p, page, call.shows_replies));
 }
 
 // Those of stored commands.
@@ -204,22 +208,29 @@ response command_search_response(const absl::StatusOr<command::search_page>& pag
           json + R"(],"next":")" + absl::WebSafeBase64Escape(page->next) + "\"}\n"};
 }
 
-void search_commands(const command_provider& p, const request& q, const respond& done) {
+// As read_command_page().
+task<response> search_command_store(provider& p, command::search_query wanted, bool with_replies) {
+  co_return co_await callback<response>([&](auto& done) {
+    command::search(*p.commands, std::move(wanted), [done, with_replies](const auto& page) {
+      done(command_search_response(page, with_replies));
+    });
+  });
+}
+
+task<response> search_commands(provider& p, request q) {
   command::search_query wanted{.range = {.id = q.text("commandId"), .open = q.boolean("open")},
                                .most = q.number("max")};
   if (!q.text("state").empty())
     wanted.state = static_cast<command::Record::State>(q.number("state"));
   if (!absl::WebSafeBase64Unescape(q.text("from"), &wanted.range.after))
-    return done(error_response(400, bad_command_cursor));
-  command::search(*p.commands, std::move(wanted),
-                  [call = command_call::begin(p, q, done)](const auto& page) {
-                    call->end(command_search_response(page, call->shows_replies));
-                  });
+    co_return error_response(400, bad_command_cursor);
+  const command_call call(q);
+  co_return co_await run_command_call(p, call, search_command_store(p, wanted, call.shows_replies));
 }
 
 }  // namespace
 
-void add_commands(router& to, const std::shared_ptr<const command_provider>& p) {
+void add_commands(router& to, provider& p) {
   const query_parameter state{.name = "state",
                               .description = "One of " + command_state_names() + '.',
                               .parse = parse_command_state};
@@ -236,7 +247,7 @@ void add_commands(router& to, const std::shared_ptr<const command_provider>& p) 
   r.add("PUT", "/api/v1/clients/{id}/commands/{commandId}", right::exchange, with(p, put_command))
       .describe<Command>("Submits a command. A repetition changes nothing, and gets 200.",
                          {201, 200})
-      .body<CommandRequest>("topic, and either payload or payloadBase64")
+      .body("topic, and either payload or payloadBase64", command_hint)
       .query({param::wait_ms(command_wait_ms_max)});
   r.add("GET", "/api/v1/clients/{id}/commands/{commandId}", right::track, with(p, get_command))
       .describe<Command>("One command; wait awaits its final state.")
@@ -246,8 +257,8 @@ void add_commands(router& to, const std::shared_ptr<const command_provider>& p) 
       .describe<Command>("Cancels a queued command, or withdraws a sent one with 202.", {200, 202})
       .query({});
 
-  to.add_all(std::move(r), [p](const request&) -> std::optional<response> {
-    if (p->commands) return {};
+  to.add_all(std::move(r), [&p](const request&) -> std::optional<failure> {
+    if (p.commands) return {};
     return error_response(404, "commands are disabled",
                           "set commands.enabled: true, and restart the node");
   });

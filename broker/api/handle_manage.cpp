@@ -8,6 +8,7 @@
 #include "broker/api/gather.hpp"
 #include "broker/api/http/proto_json.hpp"
 #include "broker/api/routes.hpp"
+#include "broker/api/rule_provider.hpp"
 #include "broker/api/troubles.hpp"
 #include "broker/commands/service.hpp"
 #include "broker/config/connectors.hpp"
@@ -20,46 +21,38 @@ namespace dunlin::api {
 
 namespace {
 
-void add_others_troubles(const std::shared_ptr<const node_provider>& p, const request& r,
-                         const Troubles& own, const respond& done) {
-  gather<Troubles>(p, r, done, [p, own, done](const gathered<Troubles>& others) {
-    Troubles all = own;
-    for (Trouble& t : *all.mutable_troubles()) t.add_nodes(clean(p->node().name));
-    for (const auto& [node, there] : others.responses) add_troubles_of(node, there, all);
-    for (const std::string& node : others.missing()) add_silent_node(node, all);
-    done(json_response(all));
-  });
+task<Troubles> own_troubles(provider& p) {
+  const Rules rules = describe_rules(co_await p.rules->statuses());
+  const std::optional<operate::cluster_facts> facts = co_await cluster_if_known(p);
+  Cluster cluster;
+  if (facts) cluster = describe_cluster(*facts, p.now_ms());
+  Troubles own = find_troubles(describe_node(p), rules, facts ? &cluster : nullptr);
+  for (const Rule& rule : rules.rules())
+    add_refusal_troubles(rule.id(), metrics::refusal_cause_of(rule.id()), own);
+  add_disk_troubles(storage::open_write::oldest(), own);
+  add_wait_troubles(metrics::wait_gauge::totals().lasting, own);
+  add_backlog_troubles(p.backlogs.show(), own);
+  const provider::session_count offline = p.offline_sessions();
+  add_session_troubles(offline.count, offline.most, own);
+  add_recent_troubles(own);
+  if (metrics::has_recent_amqp_dead_letters()) add_amqp_dead_letters(own);
+  if (metrics::has_recent_amqp_repeated_returns()) add_amqp_repeated_returns(own);
+  if (p.commands)
+    add_command_troubles(p.commands->last_totals().bytes,
+                         p.configuration()->values.commands().bytes_max(), own);
+  co_return own;
 }
 
-void list_troubles(const std::shared_ptr<const node_provider>& p, const request& r,
-                   const respond& done) {
-  p->rule_statuses([p, r, done](const std::vector<rules::rule_status>& all) {
-    const auto answer = [p, r, done, rules = describe_rules(all)](
-                            const std::optional<operate::cluster_facts>& facts) {
-      Cluster cluster;
-      if (facts) cluster = describe_cluster(*facts, p->now_ms());
-      Troubles own = find_troubles(describe_node(*p), rules, facts ? &cluster : nullptr);
-      for (const Rule& rule : rules.rules())
-        add_refusal_troubles(rule.id(), metrics::refusal_cause_of(rule.id()), own);
-      add_disk_troubles(storage::open_write::oldest(), own);
-      add_wait_troubles(metrics::wait_gauge::totals().lasting, own);
-      add_backlog_troubles(p->backlogs->show(), own);
-      const node_facts now = p->node();
-      add_session_troubles(now.offline_sessions, now.offline_sessions_max, own);
-      add_recent_troubles(own);
-      if (metrics::has_recent_amqp_dead_letters()) add_amqp_dead_letters(own);
-      if (metrics::has_recent_amqp_repeated_returns()) add_amqp_repeated_returns(own);
-      if (p->commands)
-        add_command_troubles(p->commands->last_totals().bytes,
-                             p->configuration()->values.commands().bytes_max(), own);
-      add_others_troubles(p, r, own, done);
-    };
-    if (!p->cluster) return answer({});
-    p->cluster(answer);
-  });
+task<Troubles> list_troubles(provider& p, request r) {
+  Troubles all = co_await own_troubles(p);
+  for (Trouble& t : *all.mutable_troubles()) t.add_nodes(clean(p.name()));
+  const gathered<Troubles> others = co_await gather<Troubles>(p, r);
+  for (const auto& [node, there] : others.responses) add_troubles_of(node, there, all);
+  for (const std::string& node : others.missing()) add_silent_node(node, all);
+  co_return all;
 }
 
-Listeners own_listeners(const node_provider& p) {
+Listeners own_listeners(const provider& p) {
   const auto in_force = p.configuration();
   Listeners out;
   for (const auto& l : p.listeners()) {
@@ -78,35 +71,30 @@ Listeners own_listeners(const node_provider& p) {
   return out;
 }
 
-void list_listeners(const std::shared_ptr<const node_provider>& p, const request& r,
-                    const respond& done) {
-  Listeners own = own_listeners(*p);
-  if (!r.is_true("cluster")) return done(json_response(own));
-  for (Listener& l : *own.mutable_listeners()) l.set_node(clean(p->node().name));
-  gather<Listeners>(p, r, done, [own, done](const gathered<Listeners>& others) {
-    Listeners all = own;
-    for (const auto& [node, there] : others.responses)
-      for (const Listener& l : there.listeners()) (*all.add_listeners() = l).set_node(node);
-    for (const std::string& node : others.missing()) all.add_not_heard(node);
-    done(json_response(all));
-  });
+task<Listeners> list_listeners(provider& p, request r) {
+  Listeners all = own_listeners(p);
+  if (!r.is_true("cluster")) co_return all;
+  for (Listener& l : *all.mutable_listeners()) l.set_node(clean(p.name()));
+  const gathered<Listeners> others = co_await gather<Listeners>(p, r);
+  for (const auto& [node, there] : others.responses)
+    for (const Listener& l : there.listeners()) (*all.add_listeners() = l).set_node(node);
+  for (const std::string& node : others.missing()) all.add_not_heard(node);
+  co_return all;
 }
 
-void show_last_hour(const std::shared_ptr<const node_provider>& p, const request& r,
-                    const respond& done) {
-  const bool of_cluster = r.is_true("cluster") && p->cluster && !r.from_node;
+task<History> show_last_hour(provider& p, request r) {
+  const bool of_cluster = r.is_true("cluster") && p.cluster && !r.from_node;
   const size_t most = r.number("max");
-  if (!of_cluster) return done(json_response(p->last_hour->show(most)));
-  gather<History>(p, r, done, [p, most, done](const gathered<History>& others) {
-    std::vector<History> nodes{p->last_hour->show(most)};
-    for (const auto& [node, there] : others.responses) nodes.push_back(there);
-    History all = sum_histories(nodes, most);
-    for (const std::string& node : others.missing()) all.add_not_heard(node);
-    done(json_response(all));
-  });
+  if (!of_cluster) co_return p.last_hour.show(most);
+  const gathered<History> others = co_await gather<History>(p, r);
+  std::vector<History> nodes{p.last_hour.show(most)};
+  for (const auto& [node, there] : others.responses) nodes.push_back(there);
+  History all = sum_histories(nodes, most);
+  for (const std::string& node : others.missing()) all.add_not_heard(node);
+  co_return all;
 }
 
-void list_connectors(const node_provider& p, const request&, const respond& done) {
+task<Connectors> list_connectors(provider& p, request) {
   const auto in_force = p.configuration();
   Connectors out;
   const auto add_one = [&out](const std::string& name, const char* type,
@@ -127,10 +115,10 @@ void list_connectors(const node_provider& p, const request&, const respond& done
     if (c.has_mqtt()) add_one(c.name(), "mqtt", c.mqtt().server());
     add_rocketmq(c.name(), c.rocketmq());
   }
-  done(json_response(out));
+  co_return out;
 }
 
-void show_configuration(const node_provider& p, const request& r, const respond& done) {
+task<Configuration> show_configuration(provider& p, request r) {
   const auto in_force = p.configuration();
   Configuration out;
   out.set_file(clean(in_force->file));
@@ -140,10 +128,10 @@ void show_configuration(const node_provider& p, const request& r, const respond&
     to.set_value(clean(s.value));
     to.set_origin(clean(s.origin));
   }
-  done(json_response(out));
+  co_return out;
 }
 
-void list_keys(const node_provider& p, const request&, const respond& done) {
+task<Keys> list_keys(provider& p, request) {
   const auto in_force = p.configuration();
   Keys out;
   for (const auto& k : in_force->values.http().keys()) {
@@ -159,14 +147,14 @@ void list_keys(const node_provider& p, const request&, const respond& done) {
     to.set_name(clean(k.id()));
     to.set_role("product");
   }
-  done(json_response(out));
+  co_return out;
 }
 
-void list_roles(const node_provider& p, const request&, const respond& done) {
+task<AccessRoles> list_roles(provider& p, request) {
   const auto in_force = p.configuration();
   const auto lower = [](const std::string& name) { return absl::AsciiStrToLower(name); };
   AccessRoles out;
-  out.set_state(std::string(p.node().roles));
+  out.set_state(p.status().roles());
   if (const std::string& name = in_force->values.product().device_role(); !name.empty())
     out.set_device_role(clean(name));
   for (const auto& r : in_force->values.access().roles()) {
@@ -183,43 +171,49 @@ void list_roles(const node_provider& p, const request&, const respond& done) {
       one.set_qos_max(t.qos_max());
     }
   }
-  done(json_response(out));
+  co_return out;
+}
+
+task<> add_history_sample(provider& p) {
+  const std::vector<rules::rule_status> all = co_await p.rules->statuses();
+  node_totals now = p.totals();
+  for (const auto& r : all) now.rules_lag += static_cast<double>(r.lag);
+  p.last_hour.add(now, p.now_ms());
 }
 
 }  // namespace
 
-void keep_history(const std::shared_ptr<const node_provider>& p) {
-  p->rule_statuses([p](const std::vector<rules::rule_status>& all) {
-    node_totals now = p->totals();
-    for (const auto& r : all) now.rules_lag += static_cast<double>(r.lag);
-    p->last_hour->add(now, p->now_ms());
-    p->after(std::chrono::milliseconds(history::every_ms), [p] { keep_history(p); });
-  });
+task<> keep_history(provider& p) {
+  for (;;) {
+    co_await add_history_sample(p);
+    co_await sleep_for(p, std::chrono::milliseconds(history::every_ms));
+  }
 }
 
-void keep_rates(const std::shared_ptr<const node_provider>& p) {
-  p->last_hour->measure_rates(p->totals(), static_cast<int64_t>(p->monotonic_ms()));
-  p->after(std::chrono::seconds(1), [p] { keep_rates(p); });
+task<> keep_rates(provider& p) {
+  for (;;) {
+    p.last_hour.measure_rates(p.totals(), static_cast<int64_t>(p.monotonic_ms()));
+    co_await sleep_for(p, std::chrono::seconds(1));
+  }
 }
 
-void add_manage(router& r, const std::shared_ptr<const node_provider>& p) {
+void add_manage(router& r, provider& p) {
   r.add("GET", "/api/v1/troubles", right::read, with(p, list_troubles))
-      .describe<Troubles>("Current problems of all nodes.");
+      .describe("Current problems of all nodes.");
   r.add("GET", "/api/v1/history", right::read, with(p, show_last_hour))
-      .describe<History>("Statistics of the last hour; with cluster=true the sums of all nodes.")
+      .describe("Statistics of the last hour; with cluster=true the sums of all nodes.")
       .query({param::whole_cluster(), param::page_size(history::samples_max)});
   r.add("GET", "/api/v1/listeners", right::read, with(p, list_listeners))
-      .describe<Listeners>("The listeners; with cluster=true those of all nodes.")
+      .describe("The listeners; with cluster=true those of all nodes.")
       .query({param::whole_cluster()});
   r.add("GET", "/api/v1/config", right::operate, with(p, show_configuration))
-      .describe<Configuration>("The active configuration.")
+      .describe("The active configuration.")
       .query({param::text("prefix").about("Only the keys that begin with this.")});
-  r.add("GET", "/api/v1/roles", right::read, with(p, list_roles))
-      .describe<AccessRoles>("The roles of clients.");
+  r.add("GET", "/api/v1/roles", right::read, with(p, list_roles)).describe("The roles of clients.");
   r.add("GET", "/api/v1/keys", right::administer, with(p, list_keys))
-      .describe<Keys>("The keys of this API.");
+      .describe("The keys of this API.");
   r.add("GET", "/api/v1/connectors", right::operate, with(p, list_connectors))
-      .describe<Connectors>("The configured connectors.");
+      .describe("The configured connectors.");
 }
 
 }  // namespace dunlin::api

@@ -1,7 +1,7 @@
 // The queue inside the node: receive, put, acknowledge, give back, topics and consumer groups.
 #include <algorithm>
-#include <mutex>
 
+#include "broker/api/describe.hpp"
 #include "broker/api/http/proto_json.hpp"
 #include "broker/api/routes.hpp"
 #include "proto/api.pb.h"
@@ -14,12 +14,14 @@ using rules::outcome;
 using rules::queue_message;
 using rules::queue_result;
 
+constexpr const char* receipts_hint = R"(send {"group": "G", "receipts": ["..."]})";
+
 const std::string& topic_of(const request& r) { return r.parameters.at("topic"); }
 
-response from_result(const queue_result& r) {
+failure queue_failure(const queue_result& r) {
   switch (r.what) {
     case outcome::ok:
-      return {200, "application/json", "{}\n"};
+      break;
     case outcome::retry:
       return error_response(503, r.error);
     case outcome::misconfigured:
@@ -28,6 +30,12 @@ response from_result(const queue_result& r) {
       return error_response(422, r.error);
   }
   return error_response(500, r.error);
+}
+
+failure queue_failure(const absl::Status& s) {
+  if (absl::IsNotFound(s))
+    return error_response(404, std::string(s.message()), "GET /api/v1/queues lists them");
+  return error_response(503, std::string(s.message()));
 }
 
 void to_wire(const queue_message& from, Message& to) {
@@ -44,7 +52,7 @@ void to_wire(const queue_message& from, Message& to) {
 
 // M: Message or Put, which have these fields in common.
 template <class M>
-queue_message from_wire(const M& from, const queue_provider& p, std::vector<std::string>& wrong) {
+queue_message from_wire(const M& from, provider& p, std::vector<std::string>& wrong) {
   queue_message out;
   if (from.has_body() == from.has_body_base64())
     wrong.push_back("a message needs exactly one of body (text) and bodyBase64");
@@ -60,8 +68,8 @@ queue_message from_wire(const M& from, const queue_provider& p, std::vector<std:
   return out;
 }
 
-std::optional<response> check_batch(const std::vector<queue_message>& batch,
-                                    const rules::message_queue& queue) {
+std::optional<failure> check_batch(const std::vector<queue_message>& batch,
+                                   const rules::message_queue& queue) {
   const auto limits = queue.limits();
   if (batch.size() > limits.messages_max)
     return error_response(
@@ -82,24 +90,28 @@ std::optional<response> check_batch(const std::vector<queue_message>& batch,
   return {};
 }
 
-void put_messages(const queue_provider& p, const request& r, const respond& done) {
-  Put in;
-  if (const auto wrong = from_json(r.body, in))
-    return done(error_response(400, *wrong,
-                               R"(send {"body": "text"} or {"messages": [{"body": "text"}]})"));
+// Takes the request by value, so that its bodies are freed before the handler waits.
+result<std::vector<queue_message>> read_queue_batch(provider& p, Put in) {
   std::vector<std::string> wrong;
   std::vector<queue_message> batch;
   for (const auto& m : in.messages()) batch.push_back(from_wire(m, p, wrong));
   if (batch.empty()) batch.push_back(from_wire(in, p, wrong));
   if (!in.messages().empty() && (in.has_body() || in.has_body_base64()))
     wrong.push_back("send one message, or messages, not both");
-  if (!wrong.empty()) return done(error_response(400, wrong[0]));
-  if (auto refusal = check_batch(batch, *p.queue)) return done(std::move(*refusal));
+  if (!wrong.empty()) return error_response(400, wrong[0]);
+  if (const auto refusal = check_batch(batch, *p.queue)) return *refusal;
+  return batch;
+}
+
+task<Stored> put_messages(provider& p, request r, Put in) {
+  result<std::vector<queue_message>> batch = read_queue_batch(p, std::move(in));
+  if (!batch) co_return batch.error();
   Stored ids;
-  for (const auto& m : batch) ids.add_message_ids(clean(m.message_id));
-  p.queue->send(topic_of(r), std::move(batch), [done, ids](const queue_result& result) {
-    done(result.what == outcome::ok ? json_response(ids) : from_result(result));
-  });
+  for (const auto& m : *batch) ids.add_message_ids(clean(m.message_id));
+  const auto sent = co_await callback<queue_result>(
+      [&](auto& done) { p.queue->send(topic_of(r), *std::move(batch), done); });
+  if (sent.what != outcome::ok) co_return queue_failure(sent);
+  co_return ids;
 }
 
 // For when the consumer has gone: another one of its group gets the messages at once.
@@ -116,102 +128,88 @@ std::function<void()> give_back(const std::shared_ptr<rules::embedded_queue>& qu
   };
 }
 
-void receive_messages(const queue_provider& p, const request& r, const respond& done) {
+task<response> receive_messages(provider& p, request r) {
   rules::receive_request what;
   what.topic = topic_of(r);
   what.group = r.text("group");
   what.messages_max = r.number("max");
   what.wait = std::chrono::milliseconds(r.number("wait"));
   what.invisible = std::chrono::milliseconds(r.number("invisible"));
-  const auto answer = [done, queue = p.queue, what](const rules::received& got) {
-    if (got.result.what != outcome::ok) return done(from_result(got.result));
-    Messages out;
-    for (const auto& m : got.messages) to_wire(m, *out.add_messages());
-    auto reply = json_response(out);
-    if (!got.messages.empty()) reply.undelivered = give_back(queue, what, out);
-    done(std::move(reply));
-  };
-  *r.on_hang_up = [queue = p.queue, cancel = p.queue->poll(what, answer)] { cancel(); };
+  const auto got = co_await callback<rules::received>([&](auto& done) {
+    *r.on_hang_up = [queue = p.queue, cancel = p.queue->poll(what, done)] { cancel(); };
+  });
+  if (got.result.what != outcome::ok) co_return queue_failure(got.result);
+  Messages out;
+  for (const auto& m : got.messages) to_wire(m, *out.add_messages());
+  response reply = json_response(out);
+  if (!got.messages.empty()) reply.undelivered = give_back(p.queue, what, out);
+  co_return reply;
 }
 
-void peek_messages(const queue_provider& p, const request& r, const respond& done) {
-  const auto answer = [done](const absl::StatusOr<std::vector<queue_message>>& all) {
-    if (absl::IsNotFound(all.status()))
-      return done(error_response(404, std::string(all.status().message()),
-                                 "GET /api/v1/queues lists them"));
-    if (!all.ok()) return done(error_response(503, std::string(all.status().message())));
-    Messages out;
-    for (const auto& m : *all) to_wire(m, *out.add_messages());
-    done(json_response(out));
-  };
-  p.queue->peek(topic_of(r), r.number("offset"), r.number("max"), answer);
+task<Messages> peek_messages(provider& p, request r) {
+  const auto all = co_await callback<absl::StatusOr<std::vector<queue_message>>>(
+      [&](auto& done) { p.queue->peek(topic_of(r), r.number("offset"), r.number("max"), done); });
+  if (!all.ok()) co_return queue_failure(all.status());
+  Messages out;
+  for (const auto& m : *all) to_wire(m, *out.add_messages());
+  co_return out;
 }
 
-// Reads the request of ack and nack. When it is wrong, answers it and returns false.
-bool read_receipts(const request& r, const respond& done, Ack& in,
-                   std::vector<queue_message>& out) {
-  constexpr const char* form = R"(send {"group": "G", "receipts": ["..."]})";
-  if (const auto wrong = from_json(r.body, in))
-    return done(error_response(400, *wrong, form)), false;
+// For the request of ack and nack.
+std::optional<failure> check_receipts(const Ack& in) {
   if (!good_name(in.group()))
-    return done(error_response(400, "group is missing or is not a name", form)), false;
+    return error_response(400, "group is missing or is not a name", receipts_hint);
   if (in.receipts().empty())
-    return done(error_response(400, "receipts is missing or empty", form)), false;
-  if (in.receipts_size() > 10'000)
-    return done(error_response(413, "more than 10000 receipts")), false;
+    return error_response(400, "receipts is missing or empty", receipts_hint);
+  if (in.receipts_size() > 10'000) return error_response(413, "more than 10000 receipts");
   if (!(in.delay_ms() >= 0 && in.delay_ms() <= 24.0 * 3'600'000))
-    return done(error_response(400, "delayMs must be from 0 to 86400000")), false;
-  for (const auto& receipt : in.receipts()) {
-    out.emplace_back();
-    out.back().receipt = receipt;
-  }
-  return true;
+    return error_response(400, "delayMs must be from 0 to 86400000");
+  return std::nullopt;
 }
 
-response settled(size_t receipts, const queue_result& r) {
-  if (r.what != outcome::ok && r.refused.empty()) return from_result(r);
+result<Settled> settled(size_t receipts, const queue_result& r) {
+  if (r.what != outcome::ok && r.refused.empty()) return queue_failure(r);
   Settled out;
   out.set_count(static_cast<uint32_t>(receipts - r.refused.size()));
   for (const auto& receipt : r.refused) out.add_refused(clean(receipt));
-  return json_response(out, out.count() == 0 ? 422 : 200);  // so that the consumer notices
+  if (out.count() == 0) return failure(json_response(out, 422));  // so that the consumer notices
+  return out;
 }
 
-void ack(const queue_provider& p, const request& r, const respond& done) {
-  Ack in;
+task<Settled> ack(provider& p, request r, Ack in) {
+  if (const auto wrong = check_receipts(in)) co_return *wrong;
   std::vector<queue_message> messages;
-  if (!read_receipts(r, done, in, messages)) return;
-  const size_t n = messages.size();
-  p.queue->ack(topic_of(r), in.group(), std::move(messages),
-               [done, n](const queue_result& result) { done(settled(n, result)); });
+  for (std::string& receipt : *in.mutable_receipts())
+    messages.emplace_back().receipt = std::move(receipt);
+  const auto acked = co_await callback<queue_result>(
+      [&](auto& done) { p.queue->ack(topic_of(r), in.group(), std::move(messages), done); });
+  co_return settled(in.receipts().size(), acked);
 }
 
-// Collects the queue's answers to the messages of one request. The last one answers the request.
-struct nack_progress {
-  void add(const queue_result& r) {
-    const std::lock_guard lock(mutex);
-    if (r.what != outcome::ok) {
-      result.what = r.what;
-      result.error = r.error;
-      result.refused.insert(result.refused.end(), r.refused.begin(), r.refused.end());
-    }
-    if (--left == 0) done(settled(all, result));
-  }
-  const respond done;
-  const size_t all;
-  size_t left = all;
-  std::mutex mutex = {};
-  queue_result result = {};
-};
+task<queue_result> nack_one(provider& p, std::string topic, std::string group, std::string receipt,
+                            std::chrono::milliseconds delay) {
+  co_return co_await callback<queue_result>([&](auto& done) {
+    queue_message m;
+    m.receipt = std::move(receipt);
+    p.queue->nack(topic, group, std::move(m), delay, done);
+  });
+}
 
-void nack(const queue_provider& p, const request& r, const respond& done) {
-  Ack in;
-  std::vector<queue_message> messages;
-  if (!read_receipts(r, done, in, messages)) return;
-  const std::shared_ptr<nack_progress> progress(new nack_progress{done, messages.size()});
+task<Settled> nack(provider& p, request r, Ack in) {
+  if (const auto wrong = check_receipts(in)) co_return *wrong;
   const auto delay = std::chrono::milliseconds(static_cast<int64_t>(in.delay_ms()));
-  for (auto& m : messages)
-    p.queue->nack(topic_of(r), in.group(), std::move(m), delay,
-                  [progress](const queue_result& result) { progress->add(result); });
+  const std::vector<queue_result> results =
+      co_await when_all(*in.mutable_receipts(), [&](std::string& receipt) {
+        return nack_one(p, topic_of(r), in.group(), std::move(receipt), delay);
+      });
+  queue_result all;
+  for (const queue_result& one : results) {
+    if (one.what == outcome::ok) continue;
+    all.what = one.what;
+    all.error = one.error;
+    all.refused.insert(all.refused.end(), one.refused.begin(), one.refused.end());
+  }
+  co_return settled(results.size(), all);
 }
 
 void fill(const rules::topic_status& from, Queue& to) {
@@ -229,51 +227,45 @@ void fill(const rules::topic_status& from, Queue& to) {
   }
 }
 
-void list_queues(const queue_provider& p, const request&, const respond& done) {
-  p.queue->describe([done](const std::vector<rules::topic_status>& all) {
-    Queues out;
-    for (const auto& t : all) fill(t, *out.add_queues());
-    done(json_response(out));
-  });
+task<Queues> list_queues(provider& p, request) {
+  const std::vector<rules::topic_status> all = co_await describe_queues(p);
+  Queues out;
+  for (const auto& t : all) fill(t, *out.add_queues());
+  co_return out;
 }
 
-void list_groups(const queue_provider& p, const request& r, const respond& done) {
-  p.queue->describe([done, topic = topic_of(r)](const std::vector<rules::topic_status>& all) {
-    const auto found = std::ranges::find(all, topic, &rules::topic_status::name);
-    if (found == all.end())
-      return done(
-          error_response(404, "there is no queue \"" + topic + "\"",
-                         "GET /api/v1/queues lists them; a queue is created by its first message"));
-    Queue queue;
-    fill(*found, queue);
-    ConsumerGroups out;
-    out.mutable_groups()->Swap(queue.mutable_groups());
-    done(json_response(out));
-  });
+task<ConsumerGroups> list_groups(provider& p, request r) {
+  const std::vector<rules::topic_status> all = co_await describe_queues(p);
+  const auto found = std::ranges::find(all, topic_of(r), &rules::topic_status::name);
+  if (found == all.end())
+    co_return error_response(
+        404, "there is no queue \"" + topic_of(r) + "\"",
+        "GET /api/v1/queues lists them; a queue is created by its first message");
+  Queue queue;
+  fill(*found, queue);
+  ConsumerGroups out;
+  out.mutable_groups()->Swap(queue.mutable_groups());
+  co_return out;
 }
 
-void remove_group(const queue_provider& p, const request& r, const respond& done) {
-  const auto& group = r.parameters.at("group");
-  p.queue->remove_group(topic_of(r), group, [done, topic = topic_of(r)](bool found) {
-    if (!found)
-      return done(error_response(404, "there is no such consumer group",
-                                 "GET /api/v1/queues/" + topic + "/groups lists them"));
-    done(count_response(1));
-  });
+task<Done> remove_group(provider& p, request r) {
+  const bool is_found = co_await callback<bool>(
+      [&](auto& done) { p.queue->remove_group(topic_of(r), r.parameters.at("group"), done); });
+  if (!is_found)
+    co_return error_response(404, "there is no such consumer group",
+                             "GET /api/v1/queues/" + topic_of(r) + "/groups lists them");
+  co_return counted(1);
 }
 
 template <bool remove>
-void purge_messages(const queue_provider& p, const request& r, const respond& done) {
-  p.queue->purge(topic_of(r), remove, [done](const absl::StatusOr<uint64_t>& messages) {
-    if (absl::IsNotFound(messages.status()))
-      return done(error_response(404, std::string(messages.status().message()),
-                                 "GET /api/v1/queues lists them"));
-    if (!messages.ok()) return done(error_response(503, std::string(messages.status().message())));
-    done(count_response(static_cast<uint32_t>(std::min<uint64_t>(*messages, UINT32_MAX))));
-  });
+task<Done> purge_messages(provider& p, request r) {
+  const auto messages = co_await callback<absl::StatusOr<uint64_t>>(
+      [&](auto& done) { p.queue->purge(topic_of(r), remove, done); });
+  if (!messages.ok()) co_return queue_failure(messages.status());
+  co_return counted(std::min<uint64_t>(*messages, UINT32_MAX));
 }
 
-std::optional<response> check_queue(const queue_provider& p, const request& r) {
+std::optional<failure> check_queue(const provider& p, const request& r) {
   if (p.queue == nullptr)
     return error_response(
         404, "this node has no embedded queue: its rules use RocketMQ",
@@ -285,20 +277,25 @@ std::optional<response> check_queue(const queue_provider& p, const request& r) {
 
 }  // namespace
 
-void add_queues(router& to, const std::shared_ptr<const queue_provider>& p) {
+task<std::vector<rules::topic_status>> describe_queues(provider& p) {
+  co_return co_await callback<std::vector<rules::topic_status>>(
+      [&](auto& done) { p.queue->describe(done); });
+}
+
+void add_queues(router& to, provider& p) {
   router r;
   r.add("GET", "/api/v1/queues", right::read, with(p, list_queues))
-      .describe<Queues>("The topics of the embedded queue.");
+      .describe("The topics of the embedded queue.");
   r.add("GET", "/api/v1/queues/{topic}/groups", right::read, with(p, list_groups))
-      .describe<ConsumerGroups>("The consumer groups of a queue.");
+      .describe("The consumer groups of a queue.");
   r.add("DELETE", "/api/v1/queues/{topic}/groups/{group}", right::operate, with(p, remove_group))
-      .describe<Done>("Removes a consumer group.");
+      .describe("Removes a consumer group.");
   r.add("DELETE", "/api/v1/queues/{topic}/messages", right::operate, with(p, purge_messages<false>))
-      .describe<Done>("Deletes all messages of a queue.");
+      .describe("Deletes all messages of a queue.");
   r.add("DELETE", "/api/v1/queues/{topic}", right::operate, with(p, purge_messages<true>))
-      .describe<Done>("Deletes a queue with its messages and consumer groups.");
+      .describe("Deletes a queue with its messages and consumer groups.");
   r.add("GET", "/api/v1/queues/{topic}/peek", right::exchange, with(p, peek_messages))
-      .describe<Messages>("Reads messages without consuming them.")
+      .describe("Reads messages without consuming them.")
       .query({param::number("offset", 0, 0, 1ull << 53).about("The first offset to read."),
               param::page_size(32)},
              "?offset=0&max=32");
@@ -313,17 +310,18 @@ void add_queues(router& to, const std::shared_ptr<const queue_provider>& p) {
                .about("The time until an unacknowledged message is redelivered; by default 30s.")},
           "?group=G&max=32&wait=10s&invisible=30s");
   r.add("POST", "/api/v1/queues/{topic}/messages", right::exchange, with(p, put_messages))
-      .describe<Stored>("Stores messages.")
-      .body<Put>("one of body, bodyBase64 and messages");
+      .describe("Stores messages.")
+      .body("one of body, bodyBase64 and messages",
+            R"(send {"body": "text"} or {"messages": [{"body": "text"}]})");
   r.add("POST", "/api/v1/queues/{topic}/ack", right::exchange, with(p, ack))
-      .describe<Settled>("Acknowledges messages.")
+      .describe("Acknowledges messages.")
       .fails_with<Settled>(422, "all receipts were refused")
-      .body<Ack>("group and receipts");
+      .body("group and receipts", receipts_hint);
   r.add("POST", "/api/v1/queues/{topic}/nack", right::exchange, with(p, nack))
-      .describe<Settled>("Returns messages to the queue for redelivery.")
+      .describe("Returns messages to the queue for redelivery.")
       .fails_with<Settled>(422, "all receipts were refused")
-      .body<Ack>("group and receipts");
-  to.add_all(std::move(r), [p](const request& q) { return check_queue(*p, q); });
+      .body("group and receipts", receipts_hint);
+  to.add_all(std::move(r), [&p](const request& q) { return check_queue(p, q); });
 }
 
 }  // namespace dunlin::api

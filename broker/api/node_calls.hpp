@@ -2,8 +2,11 @@
 // proto/cluster.proto has them. Pure.
 //
 // Used by broker/node:
-//   call(to_call(request), [done](const proto::ApiAnswer& a) { done(to_response(a, "n2")); });
-//   routes.dispatch(to_request(call), [=](const response& r) { answer(to_answer(r)); });
+//   const proto::ApiAnswer a = co_await callback<proto::ApiAnswer>(
+//       [&](auto& done) { call(to_call(request), done); });
+//   co_return to_response(a, "n2");
+// and at the other node:
+//   routes.serve(to_request(call), [=](const response& r) { answer(to_answer(r)); });
 #pragma once
 
 #include <string>

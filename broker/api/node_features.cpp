@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "broker/api/gather.hpp"
-#include "broker/api/handle_catalog.hpp"
 #include "broker/api/node_watch.hpp"
 
 namespace dunlin::api {
@@ -55,8 +54,8 @@ std::shared_ptr<const known_features> features_of_processes(const operate::clust
   return known;
 }
 
-std::optional<response> refusal_for_features(const feature_list& needed,
-                                             const gathered<Index>& others) {
+std::optional<failure> refusal_for_features(const feature_list& needed,
+                                            const gathered<Index>& others) {
   for (const auto& [node, index] : others.responses)
     if (const node_feature* missing = first_missing_feature(index, needed))
       return error_response(
@@ -67,37 +66,30 @@ std::optional<response> refusal_for_features(const feature_list& needed,
                    needed.front().ability);
 }
 
-}  // namespace
-
-void when_all_nodes_have(feature_list needed, const std::shared_ptr<const cluster_provider>& p,
-                         const respond& done, std::function<void()> store) {
-  if (needed.empty() || !p->cluster) return store();
-  p->cluster([needed = std::move(needed), p, done,
-              store = std::move(store)](const std::optional<operate::cluster_facts>& cluster) {
-    if (!cluster) return done(node_timeout());
-    if (const auto known = p->features->load();
-        known && all_known_to_have(needed, *cluster, *known))
-      return store();
-    const auto decide = [needed, p, done, store, asked = *cluster](const gathered<Index>& others) {
-      p->features->store(features_of_processes(asked, others));
-      if (const auto refusal = refusal_for_features(needed, others)) return done(*refusal);
-      store();
-    };
-    gather<Index>(p, index_request(), done, decide);
-  });
+// False if the node does not respond.
+task<bool> node_lacks_feature(provider& p, std::string node, feature_list needed) {
+  const std::optional<Index> index = co_await ask_for<Index>(p, std::move(node), index_request());
+  co_return index&& first_missing_feature(*index, needed) != nullptr;
 }
 
-void watch_features(const std::shared_ptr<node_provider>& p, std::function<feature_list()> in_use,
-                    bool operate::member_facts::*mark) {
-  const node_provider& node = *p;  // owns the watch
+}  // namespace
+
+task<> require_of_all_nodes(provider& p, feature_list needed) {
+  if (needed.empty() || !p.cluster) co_return;
+  const operate::cluster_facts cluster = co_await p.cluster->facts();
+  if (const auto known = p.cluster->features.load();
+      known && all_known_to_have(needed, cluster, *known))
+    co_return;
+  const gathered<Index> others = co_await gather<Index>(p, index_request());
+  p.cluster->features.store(features_of_processes(cluster, others));
+  if (const auto refusal = refusal_for_features(needed, others)) co_await fail(*refusal);
+}
+
+void watch_features(provider& p, std::function<feature_list()> in_use,
+                    bool operate::member_facts::* mark) {
   const auto applies = [in_use] { return !in_use().empty(); };
-  const auto ask = [&node, in_use = std::move(in_use)](const std::string& name,
-                                                       const node_question::answer& done) {
-    node.ask_node(name, index_request(), [done, needed = in_use()](const response& r) {
-      Index index;
-      done(r.status == 200 && !from_answer(r.body, index) &&
-           first_missing_feature(index, needed) != nullptr);
-    });
+  const auto ask = [&p, in_use](const std::string& node) {
+    return node_lacks_feature(p, node, in_use());
   };
   watch_nodes(p, {applies, ask, mark});
 }

@@ -1,5 +1,6 @@
 #include "broker/api/node_watch.hpp"
 
+#include <memory>
 #include <mutex>
 #include <set>
 #include <utility>
@@ -11,16 +12,14 @@ constexpr std::chrono::milliseconds ask_every{3'000};
 
 class node_watch {
  public:
-  node_watch(const node_provider& p, node_question q) : node_(p), question_(std::move(q)) {}
+  node_watch(provider& p, node_question q) : node_(p), question_(std::move(q)) {}
 
-  void ask_later() {
-    node_.after(ask_every, [this] {
-      if (question_.applies())
-        node_.cluster([this](const std::optional<operate::cluster_facts>& c) {
-          if (c) ask(*c);
-        });
-      ask_later();
-    });
+  // A node that is slow to respond delays neither the others nor the next round.
+  task<> keep_asking() {
+    for (;;) {
+      co_await sleep_for(node_, ask_every);
+      if (question_.applies()) start(ask_all());
+    }
   }
   void mark(operate::cluster_facts& c) {
     if (!question_.applies()) return;
@@ -29,12 +28,13 @@ class node_watch {
   }
 
  private:
-  void ask(const operate::cluster_facts& c) {
+  task<> ask_all() {
+    const operate::cluster_facts c = co_await node_.cluster->facts();
     for (const auto& m : c.others)
-      if (m.standing == "alive" && m.reachable)
-        question_.ask(m.name, [this, name = m.name](bool yes) { note(name, yes); });
+      if (m.standing == "alive" && m.reachable) start(ask(m.name));
   }
-  void note(const std::string& name, bool yes) {
+  task<> ask(std::string name) {
+    const bool yes = co_await question_.ask(name);
     const std::lock_guard lock(mutex_);
     if (yes)
       marked_.insert(name);
@@ -42,7 +42,7 @@ class node_watch {
       marked_.erase(name);
   }
 
-  const node_provider& node_;  // owns this watch
+  provider& node_;  // owns this watch
   const node_question question_;
   std::mutex mutex_;
   std::set<std::string> marked_;
@@ -50,16 +50,11 @@ class node_watch {
 
 }  // namespace
 
-void watch_nodes(const std::shared_ptr<node_provider>& p, node_question q) {
-  if (!p->cluster) return;  // the node is alone
-  const auto watch = std::make_shared<node_watch>(*p, std::move(q));
-  p->cluster = [watch, facts = p->cluster](const auto& done) {
-    facts([watch, done](std::optional<operate::cluster_facts> c) {
-      if (c) watch->mark(*c);
-      done(std::move(c));
-    });
-  };
-  watch->ask_later();
+void watch_nodes(provider& p, node_question q) {
+  if (!p.cluster) return;  // the node is alone
+  const auto watch = std::make_shared<node_watch>(p, std::move(q));
+  p.cluster->marks.push_back([watch](operate::cluster_facts& c) { watch->mark(c); });
+  start(watch->keep_asking());
 }
 
 }  // namespace dunlin::api

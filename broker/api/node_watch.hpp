@@ -5,7 +5,6 @@
 #pragma once
 
 #include <functional>
-#include <memory>
 #include <string>
 
 #include "broker/api/provider.hpp"
@@ -13,14 +12,12 @@
 namespace dunlin::api {
 
 struct node_question {
-  using answer = std::function<void(bool)>;
-
   std::function<bool()> applies;  // while false, no node is asked or marked
-  std::function<void(const std::string& node, const answer&)> ask;
-  bool operate::member_facts::*mark;
+  std::function<task<bool>(const std::string& node)> ask;
+  bool operate::member_facts::* mark;
 };
 
 // Call it before other threads use the provider.
-void watch_nodes(const std::shared_ptr<node_provider>& p, node_question q);
+void watch_nodes(provider& p, node_question q);
 
 }  // namespace dunlin::api

@@ -1,8 +1,9 @@
 #include "broker/api/trace_elsewhere.hpp"
 
-#include <atomic>
+#include <tuple>
 #include <utility>
 
+#include "broker/api/gather.hpp"
 #include "broker/api/http/proto_json.hpp"
 #include "proto/api.pb.h"
 
@@ -32,82 +33,69 @@ operate::trace_event read(const TraceEvent& e, const std::string& node) {
   return out;
 }
 
-// The trace at one other node. The functions that wait for an answer keep it alive.
-class distant_trace : public std::enable_shared_from_this<distant_trace> {
- public:
-  distant_trace(std::shared_ptr<const cluster_provider> p, std::string node, std::string body,
-                operate::trace_ptr to)
-      : provider_(std::move(p)),
-        node_(std::move(node)),
-        body_(std::move(body)),
-        to_(std::move(to)) {}
-
-  void start(const std::function<void()>& responded = [] {}) {
-    if (over()) return responded();
-    const request post{.method = "POST", .path = "/api/v1/traces", .body = body_};
-    ask(post, [this, responded](const response& r) {
-      responded();
-      Trace started;
-      if (r.status != 201 || from_answer(r.body, started)) return start_later();
-      path_ = "/api/v1/traces/" + std::to_string(started.id());
-      fetch(0);
-    });
-  }
-
- private:
-  bool over() const { return to_->over(provider_->monotonic_ms()); }
-
-  void start_later() {
-    provider_->after(retry_every, [me = shared_from_this()] { me->start(); });
-  }
-
-  void fetch(uint64_t after) {
-    request r{.method = "GET", .path = path_ + "/events"};
-    r.query = {{"after", std::to_string(after)}, {"max", "500"}, {"wait", wait}};
-    ask(std::move(r), [this](const response& answer) {
-      TraceEvents page;
-      if (answer.status != 200 || from_answer(answer.body, page)) return start_later();
-      for (const auto& e : page.events()) to_->record(read(e, node_), provider_->monotonic_ms());
-      if (over()) return ask({.method = "DELETE", .path = path_}, [](const response&) {});
-      if (!page.over()) return fetch(static_cast<uint64_t>(page.next()));
-      start_later();
-    });
-  }
-
-  void ask(request r, std::function<void(const response&)> then) {
-    provider_->ask_node(node_, std::move(r),
-                        [me = shared_from_this(), then](const response& a) { then(a); });
-  }
-
-  const std::shared_ptr<const cluster_provider> provider_;
-  const std::string node_, body_;
-  const operate::trace_ptr to_;
-  std::string path_;
+// The trace at one other node.
+struct remote_trace {
+  std::string node, body;
+  operate::trace_ptr to;
 };
+
+// Gives its path at that node, or nothing if it has not started.
+task<std::optional<std::string>> start_remote_trace(provider& p, remote_trace t) {
+  if (t.to->over(p.monotonic_ms())) co_return std::nullopt;
+  const request post{.method = "POST", .path = "/api/v1/traces", .body = t.body};
+  const response r = co_await p.cluster->ask(t.node, post);
+  Trace started;
+  if (r.status != 201 || from_answer(r.body, started)) co_return std::nullopt;
+  co_return "/api/v1/traces/" + std::to_string(started.id());
+}
+
+// Ends when one of the two traces is over, or the node does not respond.
+task<> fetch_remote_events(provider& p, remote_trace t, std::string path) {
+  for (uint64_t after = 0;;) {
+    request get{.method = "GET", .path = path + "/events"};
+    get.query = {{"after", std::to_string(after)}, {"max", "500"}, {"wait", wait}};
+    const std::optional<TraceEvents> page = co_await ask_for<TraceEvents>(p, t.node, get);
+    if (!page) co_return;
+    for (const auto& e : page->events()) t.to->record(read(e, t.node), p.monotonic_ms());
+    if (t.to->over(p.monotonic_ms())) break;
+    if (page->over()) co_return;
+    after = static_cast<uint64_t>(page->next());
+  }
+  start(p.cluster->ask(t.node, {.method = "DELETE", .path = path}));
+}
+
+task<> follow_remote_trace(provider& p, remote_trace t, std::optional<std::string> path) {
+  for (;;) {
+    if (path) co_await fetch_remote_events(p, t, *path);
+    if (t.to->over(p.monotonic_ms())) co_return;
+    co_await sleep_for(p, retry_every);
+    path = co_await start_remote_trace(p, t);
+  }
+}
+
+// Ends with the node's first response, and follows the trace in the background.
+task<> trace_at_node(provider& p, remote_trace t) {
+  const std::optional<std::string> path = co_await start_remote_trace(p, t);
+  start(follow_remote_trace(p, t, path));
+}
+
+task<> trace_at_other_nodes(provider& p, std::string body, operate::trace_ptr t) {
+  const operate::cluster_facts cluster = co_await p.cluster->facts();
+  std::vector<task<>> live;
+  for (const operate::member_facts& m : cluster.others)
+    if (m.standing == "alive")
+      live.push_back(trace_at_node(p, {m.name, body, t}));
+    else if (m.standing != "left")
+      start(trace_at_node(p, {m.name, body, t}));
+  co_await when_all(std::move(live));
+}
 
 }  // namespace
 
-void trace_elsewhere(const std::shared_ptr<const cluster_provider>& p, const std::string& body,
-                     const operate::trace_ptr& t, std::function<void()> started) {
-  if (!p->cluster) return started();
-  const auto end_wait = [is_over = std::make_shared<std::atomic<bool>>(), f = std::move(started)] {
-    if (!is_over->exchange(true)) f();
-  };
-  p->after(start_wait_max, end_wait);
-  p->cluster([p, body, t, end_wait](const std::optional<operate::cluster_facts>& c) {
-    if (!c) return end_wait();
-    const auto due = std::make_shared<std::atomic<size_t>>(1);
-    const std::function<void()> responded = [due, end_wait] {
-      if (--*due == 0) end_wait();
-    };
-    for (const auto& m : c->others) {
-      if (m.standing == "left") continue;
-      const auto distant = std::make_shared<distant_trace>(p, m.name, body, t);
-      if (m.standing == "alive") ++*due;
-      m.standing == "alive" ? distant->start(responded) : distant->start();
-    }
-    responded();
-  });
+task<> trace_elsewhere(provider& p, std::string body, operate::trace_ptr t) {
+  if (!p.cluster) co_return;
+  std::ignore = co_await attempt(
+      with_timeout(p, start_wait_max, trace_at_other_nodes(p, std::move(body), std::move(t))));
 }
 
 }  // namespace dunlin::api
