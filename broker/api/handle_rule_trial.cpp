@@ -2,8 +2,9 @@
 #include <algorithm>
 
 #include "base/wall_clock.hpp"
-#include "broker/api/handle_catalog.hpp"
 #include "broker/api/http/proto_json.hpp"
+#include "broker/api/routes.hpp"
+#include "broker/api/rule_provider.hpp"
 #include "broker/config/connectors.hpp"
 #include "broker/config/rule_json.hpp"
 #include "broker/mqtt/topic.hpp"
@@ -15,6 +16,8 @@
 
 namespace dunlin::api {
 namespace {
+
+constexpr const char* trial_form = R"(send {"topic": "sensors/1", "payload": "21"})";
 
 bool takes(const proto::Rule& r, const RuleTrial& in) {
   const auto matches = [&](const std::string& filter) {
@@ -88,26 +91,24 @@ void try_inbound(const proto::Rule& r, const RuleTrial& in, RuleEffect& out) {
     (*out.mutable_properties())[clean(name)] = clean(value);
 }
 
-absl::StatusOr<std::vector<proto::Rule>> rules_to_try(const catalog_calls& c, const RuleTrial& in) {
-  if (!in.has_rule()) return c.rules();
+absl::StatusOr<std::vector<proto::Rule>> rules_to_try(const rule_provider& p, const RuleTrial& in) {
+  if (!in.has_rule()) return p.in_force();
   auto rule = configuration::read_rule(to_json(in.rule()));
   if (!rule.ok()) return rule.status();
   if (!rule->has_id()) rule->set_id("tried");
-  if (auto s = c.check_rule(*rule); !s.ok()) return s;
+  if (auto s = p.check(*rule); !s.ok()) return s;
   return std::vector{*rule};
 }
 
-response run_trial(const proto::Config& config, const catalog_calls& c, const request& r) {
-  constexpr const char* form = R"(send {"topic": "sensors/1", "payload": "21"})";
-  RuleTrial in;
-  if (const auto wrong = from_json(r.body, in)) return error_response(400, *wrong, form);
+task<RuleEffects> run_trial(provider& p, request, RuleTrial in) {
   if (in.topic().empty() == in.queue().empty())
-    return error_response(400, "the message needs exactly one of topic and queue", form);
+    co_return error_response(400, "the message needs exactly one of topic and queue", trial_form);
   if (in.qos() > 2 || (in.queue().empty() && !mqtt::valid_topic_name(in.topic())))
-    return error_response(400, "qos must be 0, 1 or 2, and the topic must not contain a wildcard",
-                          form);
-  const auto all = rules_to_try(c, in);
-  if (!all.ok()) return error_response(400, std::string(all.status().message()));
+    co_return error_response(
+        400, "qos must be 0, 1 or 2, and the topic must not contain a wildcard", trial_form);
+  const auto file = p.configuration();
+  const auto all = rules_to_try(*p.rules, in);
+  if (!all.ok()) co_return error_response(400, std::string(all.status().message()));
   rules::json_payload payload;
   payload.read(in.payload());
   RuleEffects out;
@@ -117,7 +118,8 @@ response run_trial(const proto::Config& config, const catalog_calls& c, const re
     effect.set_rule(rule.id());
     effect.set_paused(rule.paused());
     effect.set_connector(rule.connector());
-    const proto::Connector* connector = configuration::find_connector(config, rule.connector());
+    const proto::Connector* connector =
+        configuration::find_connector(file->values, rule.connector());
     if (connector != nullptr && connector->has_mqtt())
       try_bridge(rule, in, effect);
     else if (rule.type() == proto::Rule::INBOUND)
@@ -125,19 +127,15 @@ response run_trial(const proto::Config& config, const catalog_calls& c, const re
     else
       try_outbound(rule, connector != nullptr && connector->has_kafka(), in, effect);
   }
-  return json_response(out);
+  co_return out;
 }
 
 }  // namespace
 
-void add_rule_trial(router& r, const std::shared_ptr<const config_provider>& p,
-                    const catalog_ptr& c) {
-  const auto test_rules = [p, c](const request& q, const respond& done) {
-    done(run_trial(p->configuration()->values, *c, q));
-  };
-  r.add("POST", "/api/v1/rules/test", right::operate, test_rules)
-      .describe<RuleEffects>("Dry run: what the rules would do with a message.")
-      .body<RuleTrial>("either topic or queue");
+void add_rule_trial(router& r, provider& p) {
+  r.add("POST", "/api/v1/rules/test", right::operate, with(p, run_trial))
+      .describe("Dry run: what the rules would do with a message.")
+      .body("either topic or queue", trial_form);
 }
 
 }  // namespace dunlin::api

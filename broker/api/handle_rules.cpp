@@ -9,6 +9,7 @@
 #include "broker/api/gather.hpp"
 #include "broker/api/http/proto_json.hpp"
 #include "broker/api/routes.hpp"
+#include "broker/api/rule_provider.hpp"
 #include "proto/api.pb.h"
 #include "rules/record.hpp"
 
@@ -62,8 +63,8 @@ Rules describe_rules(const std::vector<rules::rule_status>& all) {
 namespace {
 
 // A rule that was removed has no source.
-void set_source(const rule_provider& p, Rule& r) {
-  if (!p.configuration || r.state() == "draining" || r.state() == "removed") return;
+void set_source(const provider& p, Rule& r) {
+  if (r.state() == "draining" || r.state() == "removed") return;
   const auto file = p.configuration();
   r.set_source("api");
   for (const auto& configured : file->values.rules())
@@ -122,46 +123,24 @@ void add_rules_of_node(const Rules& node, Rules& to, bool shared_dead_letters) {
 }
 
 // The rules of this node or, with cluster=true, of all nodes.
-void with_rules(const std::shared_ptr<const rule_provider>& p, const request& r,
-                const respond& done, const std::function<response(const Rules&)>& show) {
-  const bool of_cluster = r.is_true("cluster");
-  p->rule_statuses([=](const std::vector<rules::rule_status>& all) {
-    Rules own = describe_rules(all);
-    for (Rule& rule : *own.mutable_rules()) set_source(*p, rule);
-    if (!of_cluster) return done(show(own));
-    const request list{.method = "GET", .path = "/api/v1/rules"};
-    gather<Rules>(p, list, done, [p, own, show, done](const gathered<Rules>& others) mutable {
-      for (const auto& [node, there] : others.responses)
-        add_rules_of_node(there, own, p->database != nullptr);
-      for (const std::string& node : others.not_heard) own.add_not_heard(node);
-      done(show(own));
-    });
-  });
+task<Rules> list_rules(provider& p, request r) {
+  Rules all = describe_rules(co_await p.rules->statuses());
+  for (Rule& rule : *all.mutable_rules()) set_source(p, rule);
+  if (!r.is_true("cluster")) co_return all;
+  const request list{.method = "GET", .path = "/api/v1/rules"};
+  const gathered<Rules> others = co_await gather<Rules>(p, list);
+  for (const auto& [node, there] : others.responses)
+    add_rules_of_node(there, all, p.database != nullptr);
+  for (const std::string& node : others.not_heard) all.add_not_heard(node);
+  co_return all;
 }
 
-void list_rules(const std::shared_ptr<const rule_provider>& p, const request& r,
-                const respond& done) {
-  with_rules(p, r, done, [](const Rules& all) { return json_response(all); });
-}
-
-void show_rule(const std::shared_ptr<const rule_provider>& p, const request& r,
-               const respond& done) {
-  with_rules(p, r, done, [id = r.parameters.at("id")](const Rules& all) {
-    for (const Rule& rule : all.rules())
-      if (rule.id() == id) return json_response(rule);
-    return error_response(404, "there is no rule \"" + id + "\"", "GET /api/v1/rules lists them");
-  });
-}
-
-response show_connector_test(const absl::StatusOr<std::string>& error) {
-  if (absl::IsNotFound(error.status()))
-    return error_response(404, std::string(error.status().message()),
-                          "connectors are defined under `connectors` in the configuration file");
-  if (!error.ok()) return error_response(503, std::string(error.status().message()), "try again");
-  ConnectorTest out;
-  out.set_ok(error->empty());
-  out.set_error(clean(*error));
-  return json_response(out);
+task<Rule> show_rule(provider& p, request r) {
+  const std::string id = r.parameters.at("id");
+  const Rules all = co_await list_rules(p, std::move(r));
+  for (const Rule& rule : all.rules())
+    if (rule.id() == id) co_return rule;
+  co_return error_response(404, "there is no rule \"" + id + "\"", "GET /api/v1/rules lists them");
 }
 
 void fill(const rules::dead_letter& from, DeadLetter& to) {
@@ -182,88 +161,63 @@ void fill(const rules::dead_letter& from, DeadLetter& to) {
   set_body(m.payload, to);
 }
 
-response dead_letter_error(const absl::Status& s) {
-  const std::string why(s.message());
-  if (absl::IsNotFound(s)) return error_response(404, why, "GET /api/v1/rules lists them");
-  if (absl::IsFailedPrecondition(s)) return error_response(409, why, "you can delete them instead");
-  return error_response(503, why, "try again");
+task<ConnectorTest> test_connector(provider& p, request r) {
+  return p.rules->test_connector(r.parameters.at("name"));
 }
 
-response show_letters(const absl::StatusOr<rules::dead_letter_page>& page, bool with_payloads) {
-  if (!page.ok()) return dead_letter_error(page.status());
+task<Done> retry_dead_letters(provider& p, request r) {
+  co_return counted(co_await p.rules->retry_dead_letters(r.parameters.at("id"), r.number("max")));
+}
+
+task<Done> skip_message(provider& p, request r) {
+  co_return counted(co_await p.rules->skip_message(r.parameters.at("id")));
+}
+
+task<Done> delete_dead_letters(provider& p, request r) {
+  co_return counted(co_await p.rules->delete_dead_letters(r.parameters.at("id")));
+}
+
+task<DeadLetters> list_dead_letters(provider& p, request r) {
+  const bool with_payloads = r.by.is != role::viewer;
+  rules::dead_letter_query q{
+      .most = r.number("max"), .text = r.text("contains"), .searches_payloads = with_payloads};
+  if (const std::string& from = r.text("from");
+      !from.empty() && (!absl::SimpleAtoi(from, &q.from) || q.from > uint64_t{INT64_MAX}))
+    co_return error_response(400, "from must be the value of next in an earlier response");
+  const rules::dead_letter_page page = co_await p.rules->dead_letters(r.parameters.at("id"), q);
   DeadLetters out;
-  if (page->next) out.set_next(std::to_string(*page->next));
-  for (const auto& l : page->letters) {
+  if (page.next) out.set_next(std::to_string(*page.next));
+  for (const auto& l : page.letters) {
     DeadLetter& shown = *out.add_dead_letters();
     fill(l, shown);
     if (with_payloads) continue;
     shown.clear_body();
     shown.clear_body_base64();
   }
-  return json_response(out);
-}
-
-response counted(const absl::StatusOr<size_t>& letters) {
-  if (!letters.ok()) return dead_letter_error(letters.status());
-  return count_response(static_cast<uint32_t>(*letters));
-}
-
-void test_connector(const rule_provider& p, const request& r, const respond& done) {
-  p.test_connector(r.parameters.at("name"),
-                   [done](const auto& error) { done(show_connector_test(error)); });
-}
-
-void retry_dead_letters(const rule_provider& p, const request& r, const respond& done) {
-  p.retry_dead_letters(r.parameters.at("id"), r.number("max"),
-                       [done](const auto& letters) { done(counted(letters)); });
-}
-
-void skip_message(const rule_provider& p, const request& r, const respond& done) {
-  p.skip_message(r.parameters.at("id"), [done](const absl::StatusOr<size_t>& skipped) {
-    done(absl::IsFailedPrecondition(skipped.status())
-             ? error_response(409, std::string(skipped.status().message()), "")
-             : counted(skipped));
-  });
-}
-
-void delete_dead_letters(const rule_provider& p, const request& r, const respond& done) {
-  p.delete_dead_letters(r.parameters.at("id"),
-                        [done](const auto& letters) { done(counted(letters)); });
-}
-
-void list_dead_letters(const rule_provider& p, const request& r, const respond& done) {
-  const bool with_payloads = r.by.is != role::viewer;
-  rules::dead_letter_query q{
-      .most = r.number("max"), .text = r.text("contains"), .searches_payloads = with_payloads};
-  if (const std::string& from = r.text("from");
-      !from.empty() && (!absl::SimpleAtoi(from, &q.from) || q.from > uint64_t{INT64_MAX}))
-    return done(error_response(400, "from must be the value of next in an earlier response"));
-  p.dead_letters(r.parameters.at("id"), q, [done, with_payloads](const auto& page) {
-    done(show_letters(page, with_payloads));
-  });
+  co_return out;
 }
 
 }  // namespace
 
-void add_rules(router& r, const std::shared_ptr<const rule_provider>& p) {
+void add_rules(router& r, provider& p) {
   r.add("GET", "/api/v1/rules", right::read, with(p, list_rules))
-      .describe<Rules>("All rules.")
+      .describe("All rules.")
       .query({param::whole_cluster()});
   r.add("GET", "/api/v1/rules/{id}", right::read, with(p, show_rule))
-      .describe<Rule>("One rule.")
+      .describe("One rule.")
       .query({param::whole_cluster()});
   r.add("POST", "/api/v1/connectors/{name}/test", right::operate, with(p, test_connector))
-      .describe<ConnectorTest>("Connects to a connector's server and logs in.");
+      .describe("Connects to a connector's server and logs in.");
   r.add("POST", "/api/v1/rules/{id}/dead-letters/retry", right::operate,
         with(p, retry_dead_letters))
-      .describe<Done>("Retries dead letters.")
+      .describe("Retries dead letters.")
       .query({param::page_size()});
   r.add("POST", "/api/v1/rules/{id}/skip", right::operate, with(p, skip_message))
-      .describe<Done>("Makes a dead letter of the oldest message that keeps failing on this node.");
+      .describe("Makes a dead letter of the oldest message that keeps failing on this node.");
   r.add("DELETE", "/api/v1/rules/{id}/dead-letters", right::operate, with(p, delete_dead_letters))
-      .describe<Done>("Deletes dead letters.");
+      .describe("Deletes dead letters.");
   r.add("GET", "/api/v1/rules/{id}/dead-letters", right::read, with(p, list_dead_letters))
-      .describe<DeadLetters>("Messages that a rule could not deliver. A viewer gets no payloads.")
+      .describe("Messages that a rule could not deliver. A viewer gets no payloads.")
       .query(
           {param::text("contains").about("Searches reasons, topics, IDs, properties and payloads."),
            param::page_size(), param::cursor()});

@@ -17,6 +17,7 @@
 #include "base/log.hpp"
 #include "broker/config/connectors.hpp"
 #include "broker/config/rule_json.hpp"
+#include "broker/node/backends/actor_task.hpp"
 #include "broker/node/backends/bridge_owner.hpp"
 #include "broker/node/backends/missing_connector.hpp"
 #include "broker/routing/admission/rule_gate.hpp"
@@ -29,17 +30,6 @@
 
 namespace dunlin {
 namespace {
-
-struct collector {
-  std::vector<rules::rule_status> statuses;
-  size_t due = 0;
-  std::function<void(std::vector<rules::rule_status>)> done;
-
-  void answered(size_t i, rules::rule_status s) {
-    statuses[i] = std::move(s);
-    if (--due == 0) done(std::move(statuses));
-  }
-};
 
 rules::rule_status unresponsive(const proto::Rule& r) {
   rules::rule_status s;
@@ -75,12 +65,18 @@ void add_letter_counts(const rules::spool& store, std::vector<rules::rule_status
   }
 }
 
-template <class Actor>
-void ask(caf::event_based_actor* self, const Actor& rule, const proto::Rule& config,
-         std::shared_ptr<collector> c, size_t i) {
-  self->request(rule, backend::describe_timeout, rules::describe{})
-      .then([c, i](const rules::rule_status& s) { c->answered(i, s); },
-            [c, i, config](const caf::error&) { c->answered(i, unresponsive(config)); });
+// `r` belongs to the task that waits for all rules.
+api::task<rules::rule_status> ask_for_status(function_actor* self, const rules::running_rule& r) {
+  co_return co_await api::callback<rules::rule_status>([&](auto& done) {
+    const auto ask = [&](const auto& actor) {
+      self->request(actor, backend::describe_timeout, rules::describe{})
+          .then([done](const rules::rule_status& s) { done(s); },
+                [done, config = r.config](const caf::error&) { done(unresponsive(config)); });
+    };
+    if (r.outbound) ask(r.outbound);
+    if (r.inbound) ask(r.inbound);
+    if (r.status) ask(r.status);
+  });
 }
 
 // False: not all of them have ended in that time.
@@ -224,77 +220,20 @@ bool backend::certificates_changed(const config& now) const {
   return !now.rocketmq().endpoint().empty() && !(connection_of(now) == connection_);
 }
 
-void backend::describe_rules(std::function<void(std::vector<rules::rule_status>)> done) const {
-  const auto rules = rules_.all();
-  auto c = std::make_shared<collector>();
-  c->statuses.resize(rules.size());
-  c->due = rules.size();
-  c->done = [done = std::move(done), left = rules_.left_on_disk(), rules,
-             store = rules_.store()](auto all) {
-    for (size_t i = 0; i < all.size(); ++i) add_filtered(rules[i], all[i]);
-    std::erase_if(all, [](const auto& s) { return s.state == "removed"; });
-    all.insert(all.end(), left.begin(), left.end());
-    if (store) add_letter_counts(*store, all);
-    done(std::move(all));
-  };
-  if (rules.empty()) return c->done({});
-  spawn_function(system_, [rules, c](function_actor* self) {
-    for (size_t i = 0; i < rules.size(); ++i) {
-      const auto& r = rules[i];
-      if (r.outbound) ask(self, r.outbound, r.config, c, i);
-      if (r.inbound) ask(self, r.inbound, r.config, c, i);
-      if (r.status) ask(self, r.status, r.config, c, i);
-    }
-  });
-}
-
-absl::StatusOr<rules::running_rule> backend::find_rule(const std::string& id) const {
-  for (auto& r : rules_.all())
-    if (r.config.id() == id) return r;
-  return absl::NotFoundError("there is no rule \"" + id + "\"");
-}
-
-absl::StatusOr<std::shared_ptr<rules::spool>> backend::find_letter_store(
-    const std::string& id) const {
-  auto store = rules_.store();
-  if (store && store->count_dead_letters(id).messages > 0) return store;
-  const auto rule = find_rule(id);
-  if (!rule.ok()) return rule.status();
-  return rule->store;
-}
-
-void backend::list_dead_letters(
-    const std::string& id, const rules::dead_letter_query& q,
-    std::function<void(absl::StatusOr<rules::dead_letter_page>)> done) const {
-  const auto store = find_letter_store(id);
-  if (!store.ok()) return done(store.status());
-  spawn_function<caf::detached>(system_, [s = *store, id, q, done = std::move(done)](
-                                             function_actor*) { done(find_letters(*s, id, q)); });
-}
-
-void backend::retry_dead_letters(const std::string& id, size_t max, letters_done done) const {
-  const auto rule = find_rule(id);
-  if (rule.ok()) return retry_letters(system_, retries_, *rule, max, std::move(done));
-  if (!find_letter_store(id).ok()) return done(rule.status());
-  done(absl::FailedPreconditionError("the rule \"" + id +
-                                     "\" was removed: add it again to retry its dead letters"));
-}
-
-void backend::delete_dead_letters(const std::string& id, const letters_done& done) const {
-  const auto store = find_letter_store(id);
-  if (!store.ok()) return done(store.status());
-  delete_letters(**store, id, done);
-}
-
-void backend::skip_message(const std::string& id, const letters_done& done) const {
-  const auto rule = find_rule(id);
-  if (!rule.ok()) return done(rule.status());
-  if (rule->inbound)
-    return done(
-        absl::FailedPreconditionError("an inbound rule has no spool, and no message can block it"));
-  caf::anon_send(rule->status ? caf::actor_cast<caf::actor>(rule->status)
-                              : caf::actor_cast<caf::actor>(rule->outbound),
-                 rules::skip_message{done});
+api::task<std::vector<rules::rule_status>> backend::describe_rules() const {
+  const auto running = rules_.all();
+  const auto left = rules_.left_on_disk();
+  const auto store = rules_.store();
+  std::vector<rules::rule_status> all;
+  if (!running.empty())
+    all = co_await run_in_actor(system_, [&](function_actor* self) {
+      return api::when_all(running, [self](const auto& r) { return ask_for_status(self, r); });
+    });
+  for (size_t i = 0; i < all.size(); ++i) add_filtered(running[i], all[i]);
+  std::erase_if(all, [](const auto& s) { return s.state == "removed"; });
+  all.insert(all.end(), left.begin(), left.end());
+  if (store) add_letter_counts(*store, all);
+  co_return all;
 }
 
 void backend::end_commands(std::chrono::steady_clock::time_point until) {
@@ -311,10 +250,11 @@ void backend::empty_spools(std::chrono::steady_clock::time_point until) const {
 void backend::wait_while_any(is_busy busy, std::chrono::steady_clock::time_point until) const {
   constexpr std::chrono::milliseconds ask_every{50};
   for (bool any = !rules().empty(); any && std::chrono::steady_clock::now() < until;) {
-    const auto answer = std::make_shared<std::promise<std::vector<rules::rule_status>>>();
-    describe_rules([answer](auto all) { answer->set_value(std::move(all)); });
-    const auto all = answer->get_future().get();
-    any = std::ranges::any_of(all, busy);
+    const auto answer = std::make_shared<std::promise<bool>>();
+    api::start(describe_rules(), [answer, busy](const auto& all) {
+      answer->set_value(all && std::ranges::any_of(*all, busy));
+    });
+    any = answer->get_future().get();
     if (any) std::this_thread::sleep_for(ask_every);
   }
 }

@@ -5,22 +5,21 @@
 //
 //   backend b(config, node, system, ingress, commands, nullptr);
 //   if (auto s = b.prepare(config); !s.ok()) return s;
-//   b.put_in_force(config);                                             // again at each reload
-//   b.describe_rules([](std::vector<rules::rule_status> all) { ... });  // from any thread
+//   b.put_in_force(config);                        // again at each reload
+//   const auto all = co_await b.describe_rules();  // from any thread
 #pragma once
 
 #include <absl/status/statusor.h>
 
 #include <atomic>
 #include <chrono>
-#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
 
+#include "broker/api/http/task.hpp"
 #include "broker/config/config.hpp"
 #include "broker/node/backends/connector_set.hpp"
-#include "broker/node/backends/dead_letters.hpp"
 #include "broker/product/amqp/server.hpp"
 #include "rules/queue/embedded_queue.hpp"
 #include "rules/rocketmq/tls_files.hpp"
@@ -74,19 +73,10 @@ class backend {
   // The embedded queue; null when the node was started with RocketMQ. When the rules change
   // to RocketMQ, backends can still fetch what is left in it.
   std::shared_ptr<rules::embedded_queue> embedded_queue() const { return embedded_; }
-  // Asks every rule about itself; `done` runs once, on a thread of the actor system, within
-  // describe_timeout. A rule that does not respond is shown as "unresponsive".
-  void describe_rules(std::function<void(std::vector<rules::rule_status>)> done) const;
-  // Dead letters of one rule, also of a removed one; `done` runs once, on a thread of its own.
-  void list_dead_letters(const std::string& id, const rules::dead_letter_query& q,
-                         std::function<void(absl::StatusOr<rules::dead_letter_page>)> done) const;
-
-  // Of one rule: retries the oldest dead letters, or deletes all.
-  // `done` gets how many.
-  void retry_dead_letters(const std::string& id, size_t max, letters_done done) const;
-  void delete_dead_letters(const std::string& id, const letters_done& done) const;
-  // Makes a dead letter of the oldest message that keeps failing.
-  void skip_message(const std::string& id, const letters_done& done) const;
+  std::shared_ptr<rules::spool> spool() const { return rules_.store(); }  // may be null
+  // Asks every rule about itself, and ends within describe_timeout. A rule that does not respond is
+  // shown as "unresponsive".
+  api::task<std::vector<rules::rule_status>> describe_rules() const;
 
   static constexpr std::chrono::milliseconds describe_timeout{2000};
 
@@ -100,9 +90,6 @@ class backend {
     bool operator==(const connection&) const = default;
   };
   static connection connection_of(const config& c);
-  absl::StatusOr<rules::running_rule> find_rule(const std::string& id) const;
-  // The spool, if the rule exists or has left dead letters.
-  absl::StatusOr<std::shared_ptr<rules::spool>> find_letter_store(const std::string& id) const;
   absl::Status prepare_embedded_queue();
   connector_set::host connector_host();
   void release_unused_queues();
@@ -112,7 +99,6 @@ class backend {
   std::atomic<other_nodes*> others_{nullptr};
   amqp::server amqp_;
   rules::rule_set rules_;
-  const std::shared_ptr<running_retries> retries_ = std::make_shared<running_retries>();
   connector_set connectors_, next_connectors_;
   std::shared_ptr<rules::message_queue> queue_, next_queue_;
   connection connection_, next_connection_;  // of the two queues; empty: the embedded queue

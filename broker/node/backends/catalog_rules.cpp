@@ -115,24 +115,9 @@ absl::Status catalog_rules::refresh() {
   return s;
 }
 
-void catalog_rules::provide(api::rule_provider& p, api::catalog_calls& c) {
-  c.rules = [this] {
-    const auto now = in_force_.load();
-    return std::vector<proto::Rule>(now->all.rules().begin(), now->all.rules().end());
-  };
-  c.check_rule = [this](const proto::Rule& r) { return check(r, *in_force_.load()); };
-  c.when_in_force = [this](const catalog::store::done& done) {
-    on_main_thread([this, done] { done(refresh()); });
-  };
-  p.rule_statuses = [this, of_running = p.rule_statuses](const auto& done) {
-    of_running([now = in_force_.load(), done](std::vector<rules::rule_status> all) {
-      for (const auto& one : now->left_out) {
-        std::erase_if(all, [&](const rules::rule_status& s) { return s.id == one.id; });
-        all.push_back(one);
-      }
-      done(std::move(all));
-    });
-  };
+std::vector<proto::Rule> catalog_rules::in_force() const {
+  const auto now = in_force_.load();
+  return {now->all.rules().begin(), now->all.rules().end()};
 }
 
 }  // namespace dunlin

@@ -17,7 +17,7 @@
 
 namespace dunlin {
 
-// On the main thread. What provide() hands out works on any thread.
+// On the main thread, except where noted.
 class catalog_rules {
  public:
   static constexpr int rules_max = 100;  // of the API; over: it responds 409
@@ -31,7 +31,11 @@ class catalog_rules {
   // Both, for a change of the catalog. The file is not read: somebody may be editing it.
   absl::Status refresh();
 
-  void provide(api::rule_provider& p, api::catalog_calls& c);
+  // These three work on any thread, after put_in_force(). See also api::rule_provider.
+  std::vector<proto::Rule> in_force() const;
+  absl::Status check(const proto::Rule& r) const { return check(r, *in_force_.load()); }
+  // The rules of the catalog that do not run.
+  std::vector<rules::rule_status> left_out() const { return in_force_.load()->left_out; }
 
  private:
   struct plan {

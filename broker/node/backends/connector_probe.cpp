@@ -8,6 +8,8 @@
 #include <utility>
 
 #include "base/wall_clock.hpp"
+#include "broker/api/http/proto_json.hpp"
+#include "broker/api/http/waiting.hpp"
 #include "broker/config/connectors.hpp"
 #include "rules/remoting/connector.hpp"
 #include "rules/rocketmq/queue.hpp"
@@ -52,29 +54,30 @@ std::string run_connector_test(proto::Connector c, const std::vector<std::string
 
 }  // namespace
 
-void test_connector(const proto::Config& config, const std::vector<rules::running_rule>& rules,
-                    const std::string& name,
-                    std::function<void(absl::StatusOr<std::string>)> done) {
-  const proto::Connector* c = configuration::find_connector(config, name);
-  if (c == nullptr) return done(absl::NotFoundError("there is no connector \"" + name + '"'));
+api::task<api::ConnectorTest> probe_connector(proto::Connector c, std::string node,
+                                              std::vector<rules::running_rule> rules) {
   std::set<std::string> topics;
   std::string client_id;
   for (const auto& r : rules) {
-    if (r.removed || r.config.connector() != name) continue;
+    if (r.removed || r.config.connector() != c.name()) continue;
     topics.insert(r.config.queue());
     // A test would disconnect a rule that runs, and end the session of an inbound one.
     if (r.outbound && r.config.paused() && client_id.empty())
       client_id = r.config.remote_client_id();
   }
+  rules.clear();  // the test must not keep their queues open
   if (++connector_tests > connector_tests_max) {
     --connector_tests;
-    return done(absl::UnavailableError("4 connector tests are running already"));
+    co_return api::error_response(503, "4 connector tests are running already", "try again");
   }
-  std::thread([c = *c, topics, client_id, node = config.node().name(), done = std::move(done)] {
-    std::string error = run_connector_test(c, {topics.begin(), topics.end()}, node, client_id);
-    --connector_tests;
-    done(std::move(error));
-  }).detach();
+  co_await api::hop([](std::function<void()> f) { std::thread(std::move(f)).detach(); });
+  const std::string error =
+      run_connector_test(std::move(c), {topics.begin(), topics.end()}, node, client_id);
+  --connector_tests;
+  api::ConnectorTest out;
+  out.set_ok(error.empty());
+  out.set_error(api::clean(error));
+  co_return out;
 }
 
 }  // namespace dunlin

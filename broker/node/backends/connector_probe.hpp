@@ -2,19 +2,18 @@
 // a thread of its own. No message is sent or taken.
 #pragma once
 
-#include <absl/status/statusor.h>
-
-#include <functional>
 #include <string>
 #include <vector>
 
+#include "broker/api/http/task.hpp"
+#include "proto/api.pb.h"
 #include "proto/config.pb.h"
 #include "rules/rule_set.hpp"
 
 namespace dunlin {
 
-// `done`: as in api::rule_provider::test_connector.
-void test_connector(const proto::Config& config, const std::vector<rules::running_rule>& rules,
-                    const std::string& name, std::function<void(absl::StatusOr<std::string>)> done);
+// `node` is the name of this node. Fails with 503 if too many tests are running.
+api::task<api::ConnectorTest> probe_connector(proto::Connector c, std::string node,
+                                              std::vector<rules::running_rule> rules);
 
 }  // namespace dunlin

@@ -2,14 +2,15 @@
 
 #include <algorithm>
 #include <caf/all.hpp>
+#include <span>
 #include <thread>
 #include <utility>
 #include <vector>
 
 #include "base/completion_guard.hpp"
+#include "broker/node/backends/actor_task.hpp"
 #include "broker/operate/text_search.hpp"
 #include "rules/record.hpp"
-#include "runtime/spawn_function.hpp"
 
 namespace dunlin {
 namespace {
@@ -18,39 +19,29 @@ constexpr std::chrono::seconds store_timeout{30};
 constexpr size_t retried_part_bytes_max = size_t{512} << 10;
 constexpr std::chrono::seconds retry_wait_max{10};  // for another retry of the rule
 
-struct retry {
-  rules::running_rule rule;
-  letters_done respond;
-  completion_guard turn = {};  // while it lasts, no other retry reads the rule's letters
-  std::vector<rules::dead_letter> letters = {};
-  size_t next = 0;  // to give to the rule or the queue
-
-  void done(absl::StatusOr<size_t> result) {
-    turn.reset();
-    respond(std::move(result));
-  }
-};
-using retry_ptr = std::shared_ptr<retry>;
+using letter_span = std::span<const rules::dead_letter>;
 
 bool is_whole(const rules::dead_letter& l) { return rules::count_records(l.record) == 1u; }
 
-// What the rule or the queue has now leaves the list. A damaged letter goes to its end.
-void remove(const retry_ptr& r, size_t taken) {
-  if (taken == 0) return r->done(size_t{0});
+// What the rule or the queue has now leaves the list. A damaged letter goes to its end. Gives the
+// number of the others.
+api::task<size_t> remove_taken(const rules::running_rule& rule, letter_span taken) {
+  if (taken.empty()) co_return 0;
+  const std::string& id = rule.config.id();
   std::vector<rules::dead_letter> damaged;
-  for (size_t i = 0; i < taken; ++i)
-    if (!is_whole(r->letters[i])) damaged.push_back(r->letters[i]);
-  const size_t good = taken - damaged.size();
-  const auto removed = [r, good](const absl::Status& s) {
-    r->done(s.ok() ? absl::StatusOr<size_t>(good) : s);
-  };
-  const auto& id = r->rule.config.id();
-  const auto remove_taken = [r, id, taken, removed](const absl::Status& s) {
-    if (!s.ok()) return removed(s);
-    r->rule.store->remove_dead_letters(id, taken, {.first = r->letters.front().number}, removed);
-  };
-  if (damaged.empty()) return remove_taken(absl::OkStatus());
-  r->rule.store->add_dead_letters(id, std::move(damaged), remove_taken);
+  for (const rules::dead_letter& l : taken)
+    if (!is_whole(l)) damaged.push_back(l);
+  const size_t good = taken.size() - damaged.size();
+  if (!damaged.empty()) {
+    const absl::Status added = co_await api::callback<absl::Status>(
+        [&](auto& done) { rule.store->add_dead_letters(id, std::move(damaged), done); });
+    if (!added.ok()) co_return dead_letter_error(added);
+  }
+  const absl::Status removed = co_await api::callback<absl::Status>([&](auto& done) {
+    rule.store->remove_dead_letters(id, taken.size(), {.first = taken.front().number}, done);
+  });
+  if (!removed.ok()) co_return dead_letter_error(removed);
+  co_return good;
 }
 
 // As the queue had it, before the inbound rule took it (rules/inbound/verdict.cpp).
@@ -73,60 +64,91 @@ rules::queue_message to_message(const std::string& record) {
   return m;
 }
 
-// One after the other, since not every queue takes different messages together.
-void put_next(const retry_ptr& r) {
-  while (r->next < r->letters.size() && !is_whole(r->letters[r->next])) ++r->next;
-  if (r->next == r->letters.size()) return remove(r, r->next);
-  std::vector<rules::queue_message> one;
-  one.push_back(to_message(r->letters[r->next].record));
-  r->rule.queue->send(r->rule.config.queue(), std::move(one),
-                      [r](const rules::queue_result& result) {
-                        if (result.what != rules::outcome::ok) {
-                          if (r->next == 0) return r->done(absl::UnavailableError(result.error));
-                          return remove(r, r->next);
-                        }
-                        ++r->next;
-                        put_next(r);
-                      });
+// One after the other, since not every queue takes different messages together. Gives how many
+// letters it has passed.
+api::task<size_t> give_to_queue(const rules::running_rule& rule, letter_span letters) {
+  for (size_t i = 0; i < letters.size(); ++i) {
+    if (!is_whole(letters[i])) continue;
+    const auto sent = co_await api::callback<rules::queue_result>([&](auto& done) {
+      std::vector<rules::queue_message> one;
+      one.push_back(to_message(letters[i].record));
+      rule.queue->send(rule.config.queue(), std::move(one), done);
+    });
+    if (sent.what == rules::outcome::ok) continue;
+    if (i == 0) co_return dead_letter_error(absl::UnavailableError(sent.error));
+    co_return i;
+  }
+  co_return letters.size();
 }
 
 // In parts, since the spool may be smaller than the list. What it has no room for stays there.
-void give_to_rule(function_actor* self, const retry_ptr& r) {
-  const size_t taken = r->next;
-  rules::store part;
-  for (; r->next < r->letters.size(); ++r->next) {
-    const rules::dead_letter& l = r->letters[r->next];
-    if (!is_whole(l)) continue;
-    if (part.count > 0 && part.records.size() + l.record.size() > retried_part_bytes_max) break;
-    part.records += l.record;
-    ++part.count;
+// Gives how many letters it has passed.
+api::task<size_t> give_to_rule(function_actor* self, const rules::running_rule& rule,
+                               letter_span letters) {
+  for (size_t next = 0;;) {
+    const size_t taken = next;
+    rules::store part;
+    for (; next < letters.size(); ++next) {
+      const rules::dead_letter& l = letters[next];
+      if (!is_whole(l)) continue;
+      if (part.count > 0 && part.records.size() + l.record.size() > retried_part_bytes_max) break;
+      part.records += l.record;
+      ++part.count;
+    }
+    if (part.count == 0) co_return next;
+    const bool is_stored = co_await api::callback<bool>([&](auto& done) {
+      self->request(rule.outbound, store_timeout, std::move(part))
+          .then([done](const rules::stored&) { done(true); },
+                [done](const caf::error&) { done(false); });
+    });
+    if (is_stored) continue;
+    if (taken > 0) co_return taken;
+    co_return dead_letter_error(absl::UnavailableError("the rule does not accept messages now"));
   }
-  if (part.count == 0) return remove(r, r->next);
-  self->request(r->rule.outbound, store_timeout, std::move(part))
-      .then([self, r](const rules::stored&) { give_to_rule(self, r); },
-            [r, taken](const caf::error&) {
-              if (taken > 0) return remove(r, taken);
-              r->done(absl::UnavailableError("the rule does not accept messages now"));
-            });
 }
 
-// Blocks until `r` is the only retry of its rule: first on this node, then in the cluster.
-absl::Status await_retry_turn(retry& r, const std::shared_ptr<running_retries>& running) {
+api::task<size_t> give_back(function_actor* self, rules::running_rule rule,
+                            std::vector<rules::dead_letter> letters) {
+  size_t taken = 0;
+  if (rule.outbound)
+    taken = co_await give_to_rule(self, rule, letters);
+  else
+    taken = co_await give_to_queue(rule, letters);
+  co_return co_await remove_taken(rule, letter_span(letters).first(taken));
+}
+
+// Blocks until the caller's is the only retry of the rule: first on this node, then in the cluster.
+// While the result lasts, no other retry reads the rule's letters.
+absl::StatusOr<completion_guard> await_retry_turn(const rules::running_rule& rule,
+                                                  const std::shared_ptr<running_retries>& running) {
   constexpr std::chrono::milliseconds poll{25};
-  const std::string id = r.rule.config.id();
+  const std::string id = rule.config.id();
   const auto until = std::chrono::steady_clock::now() + retry_wait_max;
+  completion_guard turn;
   for (; std::chrono::steady_clock::now() < until; std::this_thread::sleep_for(poll)) {
-    if (!r.turn) {
+    if (!turn) {
       if (!running->add(id)) continue;
-      r.turn = completion_guard([running, store = r.rule.store, id] {
+      turn = completion_guard([running, store = rule.store, id] {
         store->release_dead_letters(id);
         running->remove(id);
       });
     }
-    const auto claimed = r.rule.store->claim_dead_letters(id);
-    if (!claimed.ok() || *claimed) return claimed.status();
+    const auto claimed = rule.store->claim_dead_letters(id);
+    if (!claimed.ok()) return claimed.status();
+    if (*claimed) return turn;
   }
   return absl::UnavailableError("another retry of these dead letters is still running");
+}
+
+// Blocks the thread of `self`.
+api::task<size_t> retry_in_turn(function_actor* self, std::shared_ptr<running_retries> running,
+                                rules::running_rule rule, size_t most) {
+  const auto turn = await_retry_turn(rule, running);
+  if (!turn.ok()) co_return dead_letter_error(turn.status());
+  auto letters = rule.store->list_dead_letters(rule.config.id(), most);
+  if (!letters.ok()) co_return dead_letter_error(letters.status());
+  // With attempt(), the turn ends before the response also after a failure.
+  co_return co_await api::attempt(give_back(self, std::move(rule), *std::move(letters)));
 }
 
 bool letter_matches(const rules::dead_letter& l, const rules::dead_letter_query& q) {
@@ -143,6 +165,14 @@ bool letter_matches(const rules::dead_letter& l, const rules::dead_letter_query&
 }
 
 }  // namespace
+
+api::failure dead_letter_error(const absl::Status& s) {
+  const std::string why(s.message());
+  if (absl::IsNotFound(s)) return api::error_response(404, why, "GET /api/v1/rules lists them");
+  if (absl::IsFailedPrecondition(s))
+    return api::error_response(409, why, "you can delete them instead");
+  return api::error_response(503, why, "try again");
+}
 
 bool running_retries::add(const std::string& rule) {
   const std::lock_guard lock(mutex_);
@@ -179,26 +209,22 @@ absl::StatusOr<rules::dead_letter_page> find_letters(const rules::spool& store,
   }
 }
 
-void retry_letters(caf::actor_system& system, const std::shared_ptr<running_retries>& running,
-                   const rules::running_rule& rule, size_t most, letters_done done) {
+api::task<size_t> retry_letters(caf::actor_system& system, std::shared_ptr<running_retries> running,
+                                rules::running_rule rule, size_t most) {
   if (rule.status)
-    return done(absl::FailedPreconditionError("a client's status is out of date by now"));
-  const auto r = std::make_shared<retry>(retry{rule, std::move(done)});
-  spawn_function<caf::detached>(system, [r, running, most](function_actor* self) {
-    if (const absl::Status s = await_retry_turn(*r, running); !s.ok()) return r->done(s);
-    auto letters = r->rule.store->list_dead_letters(r->rule.config.id(), most);
-    if (!letters.ok()) return r->done(letters.status());
-    r->letters = std::move(*letters);
-    if (r->rule.outbound) return give_to_rule(self, r);
-    put_next(r);
+    co_return dead_letter_error(
+        absl::FailedPreconditionError("a client's status is out of date by now"));
+  co_return co_await run_in_actor<caf::detached>(system, [&](function_actor* self) {
+    return retry_in_turn(self, running, std::move(rule), most);
   });
 }
 
-void delete_letters(rules::spool& store, const std::string& rule, const letters_done& done) {
-  const auto all = store.count_dead_letters(rule);
-  store.remove_dead_letters(rule, all.messages, all, [done, all](const absl::Status& s) {
-    done(s.ok() ? absl::StatusOr<size_t>(all.messages) : s);
-  });
+api::task<size_t> delete_letters(std::shared_ptr<rules::spool> store, std::string rule) {
+  const auto all = store->count_dead_letters(rule);
+  const absl::Status s = co_await api::callback<absl::Status>(
+      [&](auto& done) { store->remove_dead_letters(rule, all.messages, all, done); });
+  if (!s.ok()) co_return dead_letter_error(s);
+  co_return all.messages;
 }
 
 }  // namespace dunlin

@@ -2,22 +2,23 @@
 //
 // Used by the HTTP API. The letters are removed from the disk when the rule or the queue has stored
 // them, so a crash in between makes copies, but loses none.
-//   retry_letters(system, running, rule, 100, [](absl::StatusOr<size_t> how_many) { ... });
+//   const size_t how_many = co_await retry_letters(system, running, rule, 100);
 #pragma once
 
 #include <absl/status/statusor.h>
 
 #include <caf/fwd.hpp>
-#include <functional>
 #include <memory>
 #include <mutex>
 #include <set>
 
+#include "broker/api/http/task.hpp"
 #include "rules/rule_set.hpp"
 
 namespace dunlin {
 
-using letters_done = std::function<void(absl::StatusOr<size_t>)>;
+// 404, 409 or 503.
+api::failure dead_letter_error(const absl::Status& s);
 
 // The rules whose dead letters this node is retrying. Thread-safe.
 class running_retries {
@@ -37,10 +38,9 @@ absl::StatusOr<rules::dead_letter_page> find_letters(const rules::spool& store,
                                                      const rules::dead_letter_query& q);
 
 // The oldest `most`: those of an outbound rule go to the rule again, those of an inbound rule into
-// its queue. It first waits for another retry of that rule, on any node. `done` runs once, on
-// another thread.
-void retry_letters(caf::actor_system& system, const std::shared_ptr<running_retries>& running,
-                   const rules::running_rule& r, size_t most, letters_done done);
-void delete_letters(rules::spool& store, const std::string& rule, const letters_done& done);
+// its queue. It first waits for another retry of that rule, on any node. Both give how many.
+api::task<size_t> retry_letters(caf::actor_system& system, std::shared_ptr<running_retries> running,
+                                rules::running_rule rule, size_t most);
+api::task<size_t> delete_letters(std::shared_ptr<rules::spool> store, std::string rule);
 
 }  // namespace dunlin

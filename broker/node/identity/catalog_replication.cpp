@@ -4,6 +4,7 @@
 #include <thread>
 
 #include "broker/access/catalog/outdated.hpp"
+#include "broker/api/gather.hpp"
 #include "broker/api/http/proto_json.hpp"
 #include "broker/node/process/signals.hpp"
 
@@ -15,82 +16,88 @@ constexpr std::chrono::milliseconds compare_interval{1'000};
 constexpr std::chrono::milliseconds share_max{500};
 constexpr std::chrono::seconds catch_up_max{60};
 
+// `done` gets null unless the node gives a valid response.
+template <class Response>
+void fetch_from_node(api::provider& p, const std::string& name, api::request r,
+                     std::function<void(const Response*)> done) {
+  api::start(api::ask_for<Response>(p, name, std::move(r)),
+             [done = std::move(done)](const api::result<std::optional<Response>>& answer) {
+               done(answer && *answer ? &**answer : nullptr);
+             });
+}
+
 }  // namespace
 
-void catalog_replication::start(std::shared_ptr<const api::cluster_provider> p, bool compares) {
+void catalog_replication::start(api::provider& p, bool compares) {
   compares_ = compares;
-  provider_ = std::move(p);
-  if (provider_->cluster) tick();
+  provider_ = &p;
+  if (p.cluster) api::start(keep_comparing());
 }
 
 void catalog_replication::changed(const std::vector<std::string>& items) {
   if (catalog::sharing* const s = shared_) s->changed(items);
 }
 
-void catalog_replication::when_replicated(std::function<void()> done) {
+api::task<> catalog_replication::await_replicated() {
   catalog::sharing* const s = shared_;
-  if (!s) return done();
-  const auto answered = std::make_shared<std::atomic<bool>>(false);
-  const auto once = [answered, done = std::move(done)] {
-    if (!answered->exchange(true)) done();
-  };
-  s->when_shared(once);
-  if (!*answered) provider_->after(share_max, once);
-}
-
-void catalog_replication::tick() {
-  if (catalog::store* const items = opened_; items && !sharing_) {
-    sharing_ = std::make_unique<catalog::sharing>(*items, calls_to_others());
-    shared_ = sharing_.get();
-    if (compares_) keep_noting_run();
-  }
-  compare_with_others([] {});
-  provider_->after(compare_interval, [this] { tick(); });
-}
-
-void catalog_replication::keep_noting_run() {
-  catalog::note_run(path_);
-  provider_->after(std::chrono::hours(1), [this] { keep_noting_run(); });
-}
-
-void catalog_replication::compare_with_others(const std::function<void()>& begun) {
-  find_others([this, begun] {
-    std::vector<std::string> alive;
-    {
-      const std::lock_guard lock(mutex_);
-      alive = others_;
-    }
-    if (catalog::sharing* const s = shared_; s && compares_)
-      for (const auto& name : alive) s->compare(name);
-    begun();
+  if (!s) co_return;
+  co_await api::callback<>([&](auto& done) {
+    s->when_shared(done);
+    provider_->after(share_max, done);
   });
+}
+
+api::task<> catalog_replication::keep_comparing() {
+  for (;;) {
+    if (catalog::store* const items = opened_; items && !sharing_) {
+      sharing_ = std::make_unique<catalog::sharing>(*items, calls_to_others());
+      shared_ = sharing_.get();
+      if (compares_) api::start(keep_noting_run());
+    }
+    api::start(begin_comparisons());
+    co_await api::sleep_for(*provider_, compare_interval);
+  }
+}
+
+api::task<> catalog_replication::keep_noting_run() {
+  for (;;) {
+    catalog::note_run(path_);
+    co_await api::sleep_for(*provider_, std::chrono::hours(1));
+  }
+}
+
+api::task<> catalog_replication::begin_comparisons() {
+  co_await find_others();
+  if (catalog::sharing* const s = shared_; s && compares_)
+    for (const std::string& name : live_nodes()) s->compare(name);
 }
 
 bool catalog_replication::catch_up() {
   catalog::sharing* const s = shared_;
   if (!s) return false;
   const auto begun = std::make_shared<std::atomic<bool>>(false);
-  compare_with_others([begun] { *begun = true; });
+  api::start(begin_comparisons(), [begun](const api::result<>&) { *begun = true; });
   const auto until = std::chrono::steady_clock::now() + catch_up_max;
   while ((!*begun || s->is_comparing()) && std::chrono::steady_clock::now() < until && !must_stop())
     std::this_thread::sleep_for(std::chrono::milliseconds(5));
   return true;
 }
 
-void catalog_replication::find_others(const std::function<void()>& next) {
-  if (!provider_->cluster) return next();  // the node is alone
-  provider_->cluster([this, next](const std::optional<operate::cluster_facts>& c) {
-    std::vector<std::string> alive;
-    if (c)
-      for (const auto& m : c->others)
-        if (m.standing == "alive" && m.reachable) alive.push_back(m.name);
-    {
-      const std::lock_guard lock(mutex_);
-      others_ = std::move(alive);
-      cluster_ = c;
-    }
-    next();
-  });
+api::task<> catalog_replication::find_others() {
+  if (!provider_->cluster) co_return;  // the node is alone
+  std::optional<operate::cluster_facts> c = co_await api::cluster_if_known(*provider_);
+  std::vector<std::string> alive;
+  if (c)
+    for (const auto& m : c->others)
+      if (m.standing == "alive" && m.reachable) alive.push_back(m.name);
+  const std::lock_guard lock(mutex_);
+  others_ = std::move(alive);
+  cluster_ = std::move(c);
+}
+
+std::vector<std::string> catalog_replication::live_nodes() {
+  const std::lock_guard lock(mutex_);
+  return others_;
 }
 
 std::optional<operate::cluster_facts> catalog_replication::last_cluster_facts() {
@@ -98,45 +105,28 @@ std::optional<operate::cluster_facts> catalog_replication::last_cluster_facts() 
   return cluster_;
 }
 
-// Passes on the body of a successful response, or null.
-void catalog_replication::ask(const std::string& name, api::request r,
-                              std::function<void(const std::string*)> done) {
-  provider_->ask_node(name, std::move(r), [done = std::move(done)](const api::response& a) {
-    done(a.status == 200 ? &a.body : nullptr);
-  });
-}
-
 catalog::sharing::calls catalog_replication::calls_to_others() {
-  // Reads the response into a message of type M, for a function that takes null for none.
-  const auto read = []<class M>(std::function<void(const M*)> done) {
-    return [done = std::move(done)](const std::string* body) {
-      M answer;
-      done(body && !api::from_answer(*body, answer) ? &answer : nullptr);
-    };
-  };
   catalog::sharing::calls c;
-  c.others = [this] {
-    const std::lock_guard lock(mutex_);
-    return others_;
+  c.others = [this] { return live_nodes(); };
+  c.ask_sums = [this](const std::string& name, const std::string& known,
+                      std::function<void(const catalog::Sums*)> done) {
+    fetch_from_node(*provider_, name,
+                    {.method = "GET", .path = "/api/v1/catalog/sums", .query = {{"known", known}}},
+                    std::move(done));
   };
-  c.ask_sums = [this, read](const std::string& name, const std::string& known,
-                            std::function<void(const catalog::Sums*)> done) {
-    ask(name, {.method = "GET", .path = "/api/v1/catalog/sums", .query = {{"known", known}}},
-        read(std::move(done)));
-  };
-  c.ask_page = [this, read](const std::string& name, const std::string& within,
-                            const std::string& from,
-                            std::function<void(const catalog::Page*)> done) {
-    ask(name,
-        {.method = "GET",
-         .path = "/api/v1/catalog/items",
-         .query = {{"within", within}, {"from", from}}},
-        read(std::move(done)));
+  c.ask_page = [this](const std::string& name, const std::string& within, const std::string& from,
+                      std::function<void(const catalog::Page*)> done) {
+    fetch_from_node(*provider_, name,
+                    {.method = "GET",
+                     .path = "/api/v1/catalog/items",
+                     .query = {{"within", within}, {"from", from}}},
+                    std::move(done));
   };
   c.send = [this](const std::string& name, const catalog::Page& page, std::function<void()> done) {
-    ask(name,
-        {.method = "POST", .path = "/api/v1/catalog/items", .body = api::to_request_json(page)},
-        [done = std::move(done)](const std::string*) { done(); });
+    api::request r{
+        .method = "POST", .path = "/api/v1/catalog/items", .body = api::to_request_json(page)};
+    api::start(provider_->cluster->ask(name, std::move(r)),
+               [done = std::move(done)](const api::result<api::response>&) { done(); });
   };
   return c;
 }

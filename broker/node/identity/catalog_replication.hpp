@@ -3,7 +3,6 @@
 #pragma once
 
 #include <atomic>
-#include <functional>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -22,29 +21,29 @@ class catalog_replication {
       : opened_(opened), path_(std::move(path)) {}
 
   // Without `compares`, it only sends changes: a database supplies those that a node has missed.
-  void start(std::shared_ptr<const api::cluster_provider> p, bool compares);
+  void start(api::provider& p, bool compares);
   // Blocks until this node has the items of the others, for at most a minute. Otherwise its first
   // clients would be refused, or their messages would miss a rule. False: nothing is replicated.
   bool catch_up();
   void changed(const std::vector<std::string>& items);
-  // Calls `done` when the other nodes have all changes so far, or after a timeout.
-  void when_replicated(std::function<void()> done);
-  // Refreshes the list of live nodes, and then calls `next`.
-  void find_others(const std::function<void()>& next);
+  // Ends when the other nodes have all changes so far, or after a timeout.
+  api::task<> await_replicated();
+  // Refreshes the list of live nodes.
+  api::task<> find_others();
   // What find_others() has last found. Nothing: it got no response in time.
   std::optional<operate::cluster_facts> last_cluster_facts();
 
  private:
-  void tick();
-  void keep_noting_run();
-  void compare_with_others(const std::function<void()>& begun);
+  api::task<> keep_comparing();
+  api::task<> keep_noting_run();
+  api::task<> begin_comparisons();
+  std::vector<std::string> live_nodes();
   catalog::sharing::calls calls_to_others();
-  void ask(const std::string& name, api::request r, std::function<void(const std::string*)> done);
 
   const std::atomic<catalog::store*>& opened_;
   const std::string path_;
   bool compares_ = true;
-  std::shared_ptr<const api::cluster_provider> provider_;
+  api::provider* provider_ = nullptr;
   std::unique_ptr<catalog::sharing> sharing_;
   std::atomic<catalog::sharing*> shared_{nullptr};  // sharing_, for other threads
   std::mutex mutex_;                                // of the rest

@@ -21,8 +21,8 @@
 #include "broker/config/connectors.hpp"
 #include "broker/node/identity/login_service.hpp"
 #include "broker/node/identity/token_keys.hpp"
+#include "broker/session/control/client_list.hpp"
 #include "broker/session/dry_run/access_decision.hpp"
-#include "broker/session/observe/client_list.hpp"
 
 namespace dunlin {
 
@@ -64,15 +64,15 @@ catalog_service::catalog_service(node_context& n, std::string data_dir,
       data_dir_(std::move(data_dir)),
       recheck_(std::move(recheck)),
       writer_(opened_, database_,
-              {.on_worker = [this](std::function<void()> f) { on_worker(std::move(f)); },
+              {.on_worker = [this] { return on_worker(); },
                .send_to_peers = [this](const auto& items) { replication_.changed(items); },
-               .when_in_force =
-                   [this](std::function<void()> done) {
-                     checks_.when_done(
-                         [this, done = std::move(done)] { replication_.when_replicated(done); });
-                   }}) {
-  n.purge_former_user = [this](const std::string& name) { successors_.purge(name); };
-  n.end_previous_secret = std::bind_front(&previous_secrets::end, &previous_secrets_);
+               .await_in_force = [this] { return await_in_force(); }}) {
+  n.purge_former_user = [this](const std::string& name) { api::start(successors_.purge(name)); };
+  n.end_previous_secret = [this](const std::string& client_id, const std::string& signature,
+                                 std::function<void()> done) {
+    api::start(previous_secrets_.end(client_id, signature),
+               [done = std::move(done)](const api::result<>&) { done(); });
+  };
 }
 
 absl::Status catalog_service::open(const proto::Config& c) {
@@ -173,42 +173,65 @@ void catalog_service::offer_to_logins() {
   if (now->roles || now->product) catalog::set_items_of_this_node(items_.get());
 }
 
-std::shared_ptr<api::catalog_calls> catalog_service::calls() {
-  auto c = std::make_shared<api::catalog_calls>();
-  c->items = [this] { return opened_.load(); };
-  c->is_loaded = [this] {
-    return !node_.starting && (!database_ || !opened_ || database_->is_loaded());
-  };
-  c->roles = [this] { return node_.shared_settings()->roles; };
-  c->product = [this] { return node_.shared_settings()->product; };
-  c->is_configured_user = [this](std::string_view name) {
-    const auto users = node_.shared_settings()->users;
-    return users && users->has(name) && !node_.held_users.has(name);
-  };
-  // The devices of an existing user may log in with signatures, which need its secret.
-  c->hashes_password = [this](bool is_unchanged) {
-    return is_unchanged ? converts_passwords_.load() : hash_passwords_.load();
-  };
-  c->has_external_grants = [this] { return node_.shared_settings()->external_grants; };
-  c->decide_access = [this](const api::AccessQuestion& q) {
-    return decide_access(q, *node_.shared_settings(), opened_.load());
-  };
-  c->on_worker = [this](std::function<void()> f) { on_worker(std::move(f)); };
-  c->change = [this](std::string key, api::catalog_editor edit, api::respond done) {
-    writer_.change(std::move(key), std::move(edit), std::move(done));
-  };
-  c->learn = [this](const catalog::Page& page, catalog::store::done done) {
-    learn(page, [this, done = std::move(done)](const absl::Status& s) {
-      checks_.when_done([done, s] { done(s); });
-    });
-  };
-  return c;
+bool catalog_service::is_loaded() const {
+  return !node_.starting && (!database_ || !opened_ || database_->is_loaded());
 }
 
-void catalog_service::on_worker(std::function<void()> f) {
+std::shared_ptr<const access::role_table> catalog_service::roles() const {
+  return node_.shared_settings()->roles;
+}
+
+std::shared_ptr<const access::product_keys> catalog_service::product() const {
+  return node_.shared_settings()->product;
+}
+
+bool catalog_service::is_configured_user(std::string_view name) const {
+  const auto users = node_.shared_settings()->users;
+  return users && users->has(name) && !node_.held_users.has(name);
+}
+
+// The devices of an existing user may log in with signatures, which need its secret.
+bool catalog_service::hashes_password(bool is_unchanged) const {
+  return is_unchanged ? converts_passwords_.load() : hash_passwords_.load();
+}
+
+bool catalog_service::has_external_grants() const {
+  return node_.shared_settings()->external_grants;
+}
+
+absl::StatusOr<api::AccessDecision> catalog_service::decide_access(
+    const api::AccessQuestion& q) const {
+  return dunlin::decide_access(q, *node_.shared_settings(), opened_.load());
+}
+
+api::task<> catalog_service::on_worker() {
   // First, so that a node that has just joined gets a change at once, too.
-  replication_.find_others(
-      [this, f = std::move(f)] { node_.workers.run(*node_.reactors[0], f, [] {}); });
+  co_await replication_.find_others();
+  co_await api::hop([&n = node_](std::function<void()> f) {
+    n.workers.run(*n.reactors[0], std::move(f), [] {});
+  });
+}
+
+api::task<> catalog_service::change(std::string key, api::catalog_editor edit) {
+  return writer_.change(std::move(key), std::move(edit));
+}
+
+api::task<> catalog_service::learn(catalog::Page page) {
+  const absl::Status s = co_await api::callback<absl::Status>(
+      [&](auto& done) { opened_.load()->learn(std::exchange(page, {}), done); });
+  co_await await_checks();
+  if (absl::IsInvalidArgument(s))
+    co_await api::fail(api::error_response(400, std::string(s.message())));
+  if (!s.ok()) co_await api::fail(api::disk_fault(s));
+}
+
+api::task<> catalog_service::await_checks() {
+  co_await api::callback<>([&](auto& done) { checks_.when_done(done); });
+}
+
+api::task<> catalog_service::await_in_force() {
+  co_await await_checks();
+  co_await replication_.await_replicated();
 }
 
 // On the catalog's thread.
@@ -252,7 +275,7 @@ void catalog_service::on_change(const std::vector<catalog::changed>& all) {
   else if (!from_here.empty())
     replication_.changed(from_here);
   std::ranges::sort(replaced);
-  if (!replaced.empty()) check_offline_clients(std::move(replaced), {});
+  if (!replaced.empty()) api::start(check_offline_clients(std::move(replaced)));
 }
 
 // Nobody knows which clients have a token, so all sessions look, once for many revocations.
@@ -266,25 +289,25 @@ void catalog_service::check_tokens_soon() {
 }
 
 // For their wills. One that version 0.4 has stored does not show that its user was replaced.
-void catalog_service::check_offline_clients(std::vector<std::string> users,
-                                            operate::client_place from) {
+api::task<> catalog_service::check_offline_clients(std::vector<std::string> users) {
   constexpr size_t most = 1'000;
-  operate::client_query q{.from = std::move(from), .most = most, .connected = false};
+  operate::client_query q{.most = most, .connected = false};
   if (users.size() == 1) q.user = users[0];
-  list_clients_without_indexing(
-      node_, std::move(q), [this, users](const operate::client_page& page) {
-        for (const auto& c : page.items)
-          if (std::ranges::binary_search(users, c.user))
-            caf::anon_send(node_.registry_for(c.client_id), check_bans{c.client_id, {true, true}});
-        if (page.next) check_offline_clients(users, *page.next);
-      });
+  for (;;) {
+    const operate::client_page page = co_await list_clients_without_indexing(node_, q);
+    for (const auto& c : page.items)
+      if (std::ranges::binary_search(users, c.user))
+        caf::anon_send(node_.registry_for(c.client_id), check_bans{c.client_id, {true, true}});
+    if (!page.next) co_return;
+    q.from = *page.next;
+  }
 }
 
-void catalog_service::share(const std::shared_ptr<const api::provider>& p) {
-  provider_ = p;
-  users_.start(p, calls());
-  successors_.start(p, calls());
-  replication_.start(provider_, /*compares=*/!database_);
+void catalog_service::share(api::provider& p) {
+  provider_ = &p;
+  users_.start(p);
+  successors_.start(p);
+  replication_.start(p, /*compares=*/!database_);
   previous_secrets_.start(p);
   started_ = true;
 }

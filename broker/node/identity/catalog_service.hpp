@@ -17,8 +17,7 @@
 
 #include "base/completion_guard.hpp"
 #include "broker/access/catalog/accounts.hpp"
-#include "broker/api/handle_catalog.hpp"
-#include "broker/api/provider.hpp"
+#include "broker/api/catalog_provider.hpp"
 #include "broker/config/settings/settings.hpp"
 #include "broker/node/identity/catalog_replication.hpp"
 #include "broker/node/identity/catalog_writer.hpp"
@@ -30,7 +29,7 @@
 
 namespace dunlin {
 
-class catalog_service {
+class catalog_service : public api::catalog_provider {
  public:
   // `recheck` makes all sessions check their permissions again.
   catalog_service(node_context& n, std::string data_dir, std::function<void()> recheck);
@@ -38,17 +37,15 @@ class catalog_service {
   // Opens the catalog where anything could use it, and takes the keys of web tokens and
   // the address of the login service.
   absl::Status open(const proto::Config& c);
-  const catalog::store* items() const { return opened_; }  // null: there is no catalog
   // Before share(). The catalog's thread calls it.
   void on_changed_rules(std::function<void()> f) { rules_changed_ = std::move(f); }
   // Before share(). From here on the catalog is a cache of this database.
   void use_database(catalog_database d) { database_ = std::move(d); }
   // Needs items().
-  void learn(const catalog::Page& page, catalog::store::done stored) {
+  void learn_from_database(const catalog::Page& page, catalog::store::done stored) {
     opened_.load()->learn(page, std::move(stored));
   }
-  std::shared_ptr<api::catalog_calls> calls();
-  void share(const std::shared_ptr<const api::provider>& p);
+  void share(api::provider& p);
   // As in configured_users.hpp: when the catalog is complete, and for each reload.
   void hold_later_users(const proto::Config& c) {
     if (items_) users_.hold_later_users(c, *items_);
@@ -58,6 +55,18 @@ class catalog_service {
   }
   bool catch_up() { return replication_.catch_up(); }
 
+  const catalog::store* items() const override { return opened_; }
+  bool is_loaded() const override;
+  std::shared_ptr<const access::role_table> roles() const override;
+  std::shared_ptr<const access::product_keys> product() const override;
+  bool is_configured_user(std::string_view name) const override;
+  bool hashes_password(bool is_unchanged) const override;
+  bool has_external_grants() const override;
+  absl::StatusOr<api::AccessDecision> decide_access(const api::AccessQuestion& q) const override;
+  api::task<> on_worker() override;
+  api::task<> change(std::string key, api::catalog_editor edit) override;
+  api::task<> learn(catalog::Page page) override;
+
  private:
   absl::Status open_items(const proto::Config& c);
   absl::Status set_others(const proto::Access& a);
@@ -65,8 +74,9 @@ class catalog_service {
   bool is_read_by_logins(const std::string& key) const;
   void offer_to_logins();
   void check_tokens_soon();
-  void check_offline_clients(std::vector<std::string> users, operate::client_place from);
-  void on_worker(std::function<void()> f);
+  api::task<> check_offline_clients(std::vector<std::string> users);
+  api::task<> await_checks();
+  api::task<> await_in_force();
   void recheck_if_started();
 
   node_context& node_;
@@ -78,8 +88,8 @@ class catalog_service {
   std::string keys_options_;
   std::atomic<bool> hash_passwords_{false}, converts_passwords_{false}, started_{false};
   std::unique_ptr<catalog::store> items_;
-  std::atomic<catalog::store*> opened_{nullptr};           // items_, for other threads
-  std::shared_ptr<const api::cluster_provider> provider_;  // null: not shared yet
+  std::atomic<catalog::store*> opened_{nullptr};  // items_, for other threads
+  api::provider* provider_ = nullptr;             // null: not shared yet
   catalog_replication replication_{opened_, data_dir_ + "/catalog"};
   std::function<void()> rules_changed_;
   std::optional<catalog_database> database_;

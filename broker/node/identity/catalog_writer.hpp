@@ -9,7 +9,8 @@
 // request that its caller has given up could overwrite the confirmed repetition, from this node or
 // from another.
 //
-// The response follows the commit, also when the editor has found nothing to change. Thread-safe.
+// A change ends after the commit, also when the editor has refused or has found nothing to change.
+// Thread-safe.
 #pragma once
 
 #include <atomic>
@@ -17,14 +18,13 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
-#include <memory>
 #include <mutex>
 #include <optional>
 #include <set>
 #include <string>
 #include <vector>
 
-#include "broker/api/handle_catalog.hpp"
+#include "broker/api/catalog_provider.hpp"
 
 namespace dunlin {
 
@@ -48,10 +48,10 @@ class catalog_writer {
   static constexpr std::chrono::seconds wait_max{30};  // below the timeout of the commands
 
   struct node_side {
-    std::function<void(std::function<void()>)> on_worker;
+    std::function<api::task<>()> on_worker;
     std::function<void(const std::vector<std::string>&)> send_to_peers;
-    // Calls back when this node and its peers apply all changes so far.
-    std::function<void(std::function<void()>)> when_in_force;
+    // Ends when this node and its peers apply all changes so far.
+    std::function<api::task<>()> await_in_force;
     std::function<clock::time_point()> now = [] { return clock::now(); };
   };
 
@@ -62,24 +62,26 @@ class catalog_writer {
 
   // The catalog must be open. `key` is that of the only item that `edit` changes. If it is empty,
   // the change runs alone.
-  void change(std::string key, api::catalog_editor edit, api::respond done);
+  api::task<> change(std::string key, api::catalog_editor edit);
 
  private:
-  struct request;
-  using request_ptr = std::shared_ptr<request>;
+  struct waiting_change {
+    std::string key;
+    std::function<void(bool is_admitted)> resume;
+  };
+  api::task<> await_turn(std::string key);
+  void end_turn(const std::string& key);
   void start_waiting();
-  void finish(const request& r);
-  void refuse(const request& r, const api::response& why);
-  void attempt(const request_ptr& r);
-  void edit(const request_ptr& r, int64_t database_version);
-  void commit(api::catalog_change c, uint64_t seen, int64_t database_version,
-              const catalog::store::done& done);
+  // Gives the editor's refusal, if any. Fails if nothing was committed.
+  api::task<std::optional<api::failure>> edit_and_commit(api::catalog_editor edit,
+                                                         clock::time_point deadline);
+  api::task<absl::Status> commit(api::catalog_change c, uint64_t seen, int64_t database_version);
 
   const std::atomic<catalog::store*>& items_;
   const std::optional<catalog_database>& database_;
   const node_side node_;
   std::mutex mutex_;  // of these two
-  std::deque<request_ptr> waiting_;
+  std::deque<waiting_change> waiting_;
   std::set<std::string> running_;  // their keys
 };
 

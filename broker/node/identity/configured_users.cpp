@@ -7,6 +7,7 @@
 #include "base/log.hpp"
 #include "broker/access/catalog/former_users.hpp"
 #include "broker/access/catalog/restricted_names.hpp"
+#include "broker/api/user_purge.hpp"
 #include "broker/config/to_settings.hpp"
 
 namespace dunlin {
@@ -56,10 +57,9 @@ void add_listing(Item record, const catalog::User& u, const std::string& node,
 
 }  // namespace
 
-void configured_users::start(std::shared_ptr<const api::provider> p, api::catalog_ptr c) {
-  node_ = std::move(p);
+void configured_users::start(api::provider& p) {
+  node_ = &p;
   node_name_ = node_->configuration()->values.node().name();
-  catalog_ = std::move(c);
 }
 
 // A node that is alone has written all records, under whatever name.
@@ -127,16 +127,58 @@ void configured_users::request_write(std::unique_lock<std::mutex> lock) {
   is_outdated_ = true;
   if (std::exchange(is_running_, true)) return;
   lock.unlock();
-  write();
+  api::start(run_until_successful());
 }
 
-void configured_users::write() {
-  std::unique_lock lock(mutex_);
+api::task<> configured_users::run_until_successful() {
+  constexpr std::chrono::seconds pause{2};
+  for (bool is_first = true;; is_first = false) {
+    const api::result<> r = co_await api::attempt(write_and_purge());
+    if (r) co_return;
+    if (is_first) log::warn("configured_users_not_recorded", {{"error", r.error().body}});
+    co_await api::sleep_for(*node_, pause);
+  }
+}
+
+// Ends when the records are up to date, and no name is left that a purge would release.
+api::task<> configured_users::write_and_purge() {
+  for (;;) {
+    co_await node_->catalog->change({}, make_editor());
+    co_await node_->catalog->on_worker();
+    const auto cluster = replication_.last_cluster_facts().value_or(cluster_facts());
+    std::optional<std::string> name;
+    {
+      const std::lock_guard lock(mutex_);
+      if (!is_outdated_) {
+        dropped_.clear();
+        release_names(cluster);
+      }
+      if (is_outdated_) continue;
+      name = find_name_to_purge();
+      if (!name) {
+        is_running_ = false;
+        co_return;
+      }
+    }
+    if (co_await api::purge_former_user(*node_, *name)) {
+      {
+        const std::lock_guard lock(mutex_);
+        held_.erase(*name);
+        published_.set(held_);
+      }
+      log::info("former_user_purged", {{"user", *name}});
+    }
+  }
+}
+
+// Takes a snapshot of the state, which the editor records. Later changes set is_outdated_ again.
+api::catalog_editor configured_users::make_editor() {
+  const std::lock_guard lock(mutex_);
   is_outdated_ = false;
-  const auto edit = [this, now = in_force_, held = held_,
-                     dropped = dropped_](const catalog::store& items) {
+  return [this, now = in_force_, held = held_,
+          dropped = dropped_](const catalog::store& items) -> api::result<api::catalog_change> {
     const auto cluster = replication_.last_cluster_facts();  // the writer has just refreshed them
-    if (!cluster) return api::catalog_change(api::node_timeout());
+    if (!cluster) return api::node_timeout();
     std::map<std::string, Item> records;
     const auto keep = [&](const Item& i) { records[i.key().substr(configured_kind.size())] = i; };
     absl::Status s = catalog::for_each(items, configured_kind, keep, /*with_removed=*/true);
@@ -169,29 +211,19 @@ void configured_users::write() {
     }
     for (const auto& [name, is_restricted] : now->is_restricted)
       s.Update(catalog::set_restricted_name(items, name, is_restricted, change.items));
-    return s.ok() ? change : api::catalog_change(api::disk_fault(s));
+    if (!s.ok()) return api::disk_fault(s);
+    return change;
   };
-  lock.unlock();
-  catalog_->change({}, edit, [this](const api::response& r) {
-    if (r.status != 200) return try_again(r);
-    catalog_->on_worker([this] { purge_next(); });
-  });
 }
 
-void configured_users::purge_next() {
-  const auto cluster = replication_.last_cluster_facts().value_or(cluster_facts());
-  std::unique_lock lock(mutex_);
-  if (!is_outdated_) {
-    dropped_.clear();
-    for (const auto& [name, u] : in_force_->users)
-      if (held_.contains(name) && !is_later_user(u, *items_, cluster))
-        is_outdated_ = held_.erase(name) > 0;
-    published_.set(held_);
-  }
-  if (is_outdated_) {
-    lock.unlock();
-    return write();
-  }
+void configured_users::release_names(const cluster_facts& cluster) {
+  for (const auto& [name, u] : in_force_->users)
+    if (held_.contains(name) && !is_later_user(u, *items_, cluster))
+      is_outdated_ = held_.erase(name) > 0;
+  published_.set(held_);
+}
+
+std::optional<std::string> configured_users::find_name_to_purge() const {
   const auto next = std::ranges::find_if(held_, [this](const std::string& name) {
     const auto listing = catalog::find_listing(*items_, name).value_or(std::nullopt);
     if (listing)
@@ -199,32 +231,8 @@ void configured_users::purge_next() {
                 {{"user", name}, {"error", catalog::describe_listing(*listing)}});
     return !listing && in_force_->users.contains(name);
   });
-  if (next == held_.end()) {
-    is_running_ = has_failed_ = false;
-    return;
-  }
-  const std::string name = *next;  // NOLINT(performance-unnecessary-copy-initialization): unlocks
-  lock.unlock();
-  api::purge_former_user(node_, catalog_, name, [this, name](const api::response& r) {
-    if (r.status >= 400) return try_again(r);
-    if (r.status == 200) {
-      const std::lock_guard held(mutex_);
-      held_.erase(name);
-      published_.set(held_);
-    }
-    write();
-    if (r.status == 200) log::info("former_user_purged", {{"user", name}});
-  });
-}
-
-void configured_users::try_again(const api::response& failure) {
-  constexpr std::chrono::seconds pause{2};
-  {
-    const std::lock_guard lock(mutex_);
-    if (!std::exchange(has_failed_, true))
-      log::warn("configured_users_not_recorded", {{"error", failure.body}});
-  }
-  node_->after(pause, [this] { write(); });
+  if (next == held_.end()) return std::nullopt;
+  return *next;
 }
 
 }  // namespace dunlin

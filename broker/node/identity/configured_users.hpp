@@ -15,11 +15,12 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "broker/access/held_names.hpp"
-#include "broker/api/handle_catalog.hpp"
+#include "broker/api/catalog_provider.hpp"
 #include "broker/node/identity/catalog_replication.hpp"
 #include "proto/config.pb.h"
 
@@ -31,7 +32,7 @@ class configured_users {
       : published_(held), replication_(r) {}
 
   // Before hold_later_users() and record().
-  void start(std::shared_ptr<const api::provider> p, api::catalog_ptr c);
+  void start(api::provider& p);
   void hold_later_users(const proto::Config& c, const catalog::store& items);
   // Works in the background, and tries again until it has succeeded.
   void record(const proto::Config& c, const catalog::store& items);
@@ -49,21 +50,23 @@ class configured_users {
   bool is_later_user(const catalog::User& u, const catalog::store& items,
                      const operate::cluster_facts& cluster) const;
   void request_write(std::unique_lock<std::mutex> lock);
-  void write();
-  void purge_next();
-  void try_again(const api::response& failure);
+  api::task<> run_until_successful();
+  api::task<> write_and_purge();
+  api::catalog_editor make_editor();
+  // These two need the lock.
+  void release_names(const operate::cluster_facts& cluster);
+  std::optional<std::string> find_name_to_purge() const;
 
   access::held_names& published_;
   catalog_replication& replication_;
-  std::shared_ptr<const api::provider> node_;
+  api::provider* node_ = nullptr;
   std::string node_name_;
-  api::catalog_ptr catalog_;
   std::mutex mutex_;                       // of the rest
   const catalog::store* items_ = nullptr;  // null: before the first record()
   std::shared_ptr<const file> in_force_ = std::make_shared<file>();
   std::map<std::string, std::string> dropped_;  // the hashes of removals that are not recorded yet
   access::held_names::names held_;
-  bool is_running_ = false, is_outdated_ = false, has_failed_ = false;
+  bool is_running_ = false, is_outdated_ = false;
 };
 
 }  // namespace dunlin

@@ -2,25 +2,23 @@
 // service brings a user of its name. That login is refused until the catalog has forgotten it.
 #pragma once
 
-#include <memory>
 #include <mutex>
 #include <set>
 #include <string>
 
-#include "broker/api/handle_catalog.hpp"
+#include "broker/api/provider.hpp"
 
 namespace dunlin {
 
 class external_successors {
  public:
-  void start(std::shared_ptr<const api::provider> p, api::catalog_ptr c);
+  void start(api::provider& p);
   // Any thread. After a failure, the next login tries again.
-  void purge(const std::string& name);
+  api::task<> purge(std::string name);
 
  private:
-  std::mutex mutex_;                           // of the rest
-  std::shared_ptr<const api::provider> node_;  // null: the node is starting
-  api::catalog_ptr catalog_;
+  std::mutex mutex_;               // of the rest
+  api::provider* node_ = nullptr;  // null: the node is starting
   std::set<std::string> running_;
 };
 

@@ -1,60 +1,62 @@
 #include "broker/node/identity/previous_secrets.hpp"
 
-#include <atomic>
 #include <utility>
 
 #include "broker/access/catalog/device_secrets.hpp"
 
 namespace dunlin {
 
-void previous_secrets::start(std::shared_ptr<const api::provider> p) {
+void previous_secrets::start(api::provider& p) {
   {
     const std::lock_guard lock(mutex_);
-    node_ = std::move(p);
+    node_ = &p;
   }
-  write_next();
+  api::start(write_waiting());
 }
 
-void previous_secrets::end(const std::string& client_id, const std::string& signature,
-                           std::function<void()> done) {
-  const auto once = [called = std::make_shared<std::atomic<bool>>(false), done = std::move(done)] {
-    if (!called->exchange(true)) done();
-  };
-  std::unique_lock lock(mutex_);
-  waiting_[client_id] = {signature, once};
-  const bool was_busy = std::exchange(is_busy_, true);
-  const auto node = node_;
-  lock.unlock();
-  node ? node->after(wait_max, once) : once();
-  if (!was_busy) write_next();
+api::task<> previous_secrets::end(std::string client_id, std::string signature) {
+  co_await api::callback<>([&](auto& done) {
+    std::unique_lock lock(mutex_);
+    waiting_[std::move(client_id)] = {std::move(signature), done};
+    const bool was_busy = std::exchange(is_busy_, true);
+    api::provider* const node = node_;
+    lock.unlock();
+    if (node)
+      node->after(wait_max, done);
+    else
+      done();
+    if (!was_busy) api::start(write_waiting());
+  });
 }
 
-void previous_secrets::write_next() {
-  constexpr size_t batch_max = 2'000;
-  const auto batch = std::make_shared<uses>();
-  {
-    const std::lock_guard lock(mutex_);
-    while (!waiting_.empty() && batch->size() < batch_max)
-      batch->insert(waiting_.extract(waiting_.begin()));
-    is_busy_ = !batch->empty();
-  }
-  if (batch->empty()) return;
-  const auto written = [this, batch](const api::response& r) {
-    if (r.status == 200) {
-      for (const auto& [client_id, u] : *batch) u.done();
-      return write_next();
+api::task<> previous_secrets::write_waiting() {
+  for (uses batch = take_batch(); !batch.empty(); batch = take_batch()) {
+    const api::result<> written = co_await api::attempt(
+        writer_.change({}, [&](const catalog::store& items) { return edit(batch, items); }));
+    if (written) {
+      for (const auto& [client_id, u] : batch) u.done();
+      continue;
     }
     {
       const std::lock_guard lock(mutex_);
-      waiting_.merge(*batch);
+      waiting_.merge(batch);
     }
-    node_->after(std::chrono::seconds(1), [this] { write_next(); });
-  };
-  writer_.change(
-      {}, [this, batch](const catalog::store& items) { return edit(*batch, items); }, written);
+    co_await api::sleep_for(*node_, std::chrono::seconds(1));
+  }
 }
 
-api::catalog_change previous_secrets::edit(const uses& batch, const catalog::store& items) const {
+previous_secrets::uses previous_secrets::take_batch() {
+  constexpr size_t batch_max = 2'000;
+  uses batch;
+  const std::lock_guard lock(mutex_);
+  while (!waiting_.empty() && batch.size() < batch_max)
+    batch.insert(waiting_.extract(waiting_.begin()));
+  is_busy_ = !batch.empty();
+  return batch;
+}
+
+api::result<api::catalog_change> previous_secrets::edit(const uses& batch,
+                                                        const catalog::store& items) const {
   api::catalog_change change;
   // Without a database nothing detects a conflict. With the lowest possible stamp, this change
   // cannot undo a removal that another node has made meanwhile.

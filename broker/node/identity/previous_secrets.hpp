@@ -5,7 +5,6 @@
 #include <chrono>
 #include <functional>
 #include <map>
-#include <memory>
 #include <mutex>
 #include <optional>
 #include <string>
@@ -23,9 +22,9 @@ class previous_secrets {
   previous_secrets(catalog_writer& writer, const std::optional<catalog_database>& database)
       : writer_(writer), database_(database) {}
 
-  void start(std::shared_ptr<const api::provider> p);
-  // Any thread. Calls `done` once: when all nodes refuse the previous secret, or after wait_max.
-  void end(const std::string& client_id, const std::string& signature, std::function<void()> done);
+  void start(api::provider& p);
+  // Any thread. Ends when all nodes refuse the previous secret, or after wait_max.
+  api::task<> end(std::string client_id, std::string signature);
 
  private:
   struct use {
@@ -34,13 +33,14 @@ class previous_secrets {
   };
   using uses = std::map<std::string, use>;  // by client ID, so at most one for each credential
 
-  void write_next();
-  api::catalog_change edit(const uses& batch, const catalog::store& items) const;
+  api::task<> write_waiting();
+  uses take_batch();
+  api::result<api::catalog_change> edit(const uses& batch, const catalog::store& items) const;
 
   catalog_writer& writer_;
   const std::optional<catalog_database>& database_;
-  std::mutex mutex_;                           // of the rest
-  std::shared_ptr<const api::provider> node_;  // null: the node is starting
+  std::mutex mutex_;               // of the rest
+  api::provider* node_ = nullptr;  // null: the node is starting
   uses waiting_;
   bool is_busy_ = true;  // until start(), and while a batch is written or waits for its retry
 };

@@ -10,6 +10,8 @@
 namespace dunlin {
 namespace {
 
+api::task<> continue_at_once() { co_return; }
+
 struct CatalogWriter : testing::Test {
   CatalogWriter() {
     database->catch_up = [](const auto& done) { done(0); };
@@ -18,9 +20,13 @@ struct CatalogWriter : testing::Test {
   void change(const std::string& key, char label) {
     const auto edit = [this, label](const catalog::store&) {
       edits += label;
-      return api::catalog_change(api::text_response(200, ""));
+      return api::catalog_change();
     };
-    writer.change(key, edit, [this](const api::response& r) { statuses.push_back(r.status); });
+    start_change(key, edit);
+  }
+  void start_change(const std::string& key, api::catalog_editor edit) {
+    api::start(writer.change(key, std::move(edit)),
+               [this](const api::result<>& r) { statuses.push_back(r ? 200 : r.error().status); });
   }
   // Returns the labels of the editors that have run as a result.
   std::string end_commits(const absl::Status& s = absl::OkStatus()) {
@@ -39,9 +45,9 @@ struct CatalogWriter : testing::Test {
   std::vector<int> statuses;
   catalog_writer writer{items,
                         database,
-                        {.on_worker = [](const auto& f) { f(); },
+                        {.on_worker = continue_at_once,
                          .send_to_peers = [](const auto&) {},
-                         .when_in_force = [](const auto& f) { f(); },
+                         .await_in_force = continue_at_once,
                          .now = [this] { return now; }}};
 };
 
@@ -66,6 +72,16 @@ TEST_F(CatalogWriter, AnOldRequestDoesNotOverwriteTheChangeOfAnotherNode) {
   change("user/ann", '3');
   EXPECT_EQ(end_commits(absl::AbortedError("conflict")), "3");
   EXPECT_EQ(statuses, (std::vector{503, 503}));
+}
+
+TEST_F(CatalogWriter, TheRefusalOfAnEditorFollowsTheCommit) {
+  start_change("user/ann", [](const catalog::store&) -> api::result<api::catalog_change> {
+    return api::error_response(409, "it exists");
+  });
+  end_commits(absl::AbortedError("conflict"));
+  EXPECT_TRUE(statuses.empty());
+  end_commits();
+  EXPECT_EQ(statuses, std::vector{409});
 }
 
 TEST_F(CatalogWriter, RefusesAChangeWhenTooManyWait) {
