@@ -47,33 +47,28 @@ std::optional<std::string> read_client_query(const request& r, bool has_offline_
   return {};
 }
 
-void list_clients(const std::shared_ptr<const client_provider>& p, const request& r,
-                  const respond& done) {
-  const auto place = p->database ? offline_place(r.text("from")) : std::nullopt;
+task<Clients> list_clients(provider& p, request r) {
+  const auto place = p.database ? offline_place(r.text("from")) : std::nullopt;
   operate::client_query what;
   if (const auto wrong = read_client_query(r, place.has_value(), what))
-    return done(error_response(400, *wrong));
-  if (place) return add_offline_clients(*p, what, *place, {}, done);
-  p->clients(what, [=](const std::optional<operate::client_page>& page) {
-    if (!page) return done(node_timeout());
-    const client_messages here = to_messages(*page, p->node().name);
-    gather<Clients>(p, r, done, [=](const gathered<Clients>& others) {
-      std::vector<client_messages> pages{here};
-      for (const auto& [node, there] : others.responses) pages.push_back(to_messages(there));
-      Clients all = join(std::move(pages), what.most);
-      for (const auto& node : others.not_heard) all.add_not_heard(node);
-      if (p->database && !r.from_node && all.next().empty())
-        return add_offline_clients(*p, what, "", std::move(all), done);
-      done(json_response(all));
-    });
-  });
+    co_return error_response(400, *wrong);
+  if (place) co_return co_await add_offline_clients(p, what, *place, Clients());
+  std::vector<client_messages> pages;
+  pages.push_back(to_messages(co_await p.clients->list(what), p.name()));
+  const auto others = co_await gather<Clients>(p, r);
+  for (const auto& [node, there] : others.responses) pages.push_back(to_messages(there));
+  Clients all = join(std::move(pages), what.most);
+  for (const auto& node : others.not_heard) all.add_not_heard(node);
+  if (p.database && !r.from_node && all.next().empty())
+    all = co_await add_offline_clients(p, what, "", std::move(all));
+  co_return all;
 }
 
 }  // namespace
 
-void add_client_list(router& r, const std::shared_ptr<const client_provider>& p) {
+void add_client_list(router& r, provider& p) {
   r.add("GET", "/api/v1/clients", right::read, with(p, list_clients))
-      .describe<Clients>(
+      .describe(
           "The clients of all nodes. topic selects its subscribers, and filter those of any topic "
           "that it matches.")
       .query({param::text("prefix").about("The beginning of the client ID."),

@@ -70,129 +70,92 @@ SlowSubscribers join_rankings(SlowSubscribers own, const gathered<SlowSubscriber
   return own;
 }
 
-void list_slow_subscribers(const std::shared_ptr<const client_provider>& p, const request& r,
-                           const respond& done) {
+task<SlowSubscribers> list_slow_subscribers(provider& p, request r) {
   const std::string by = r.query.contains("by") ? r.text("by") : "bytes";
   const uint64_t most = r.number("max");
   const auto* known = std::ranges::find_if(ranks, [&](const auto& x) { return by == x.first; });
   if (known == std::end(ranks))
-    return done(error_response(400, "cannot sort by " + by,
-                               "bytes, messages, latency, behind, held or dropped"));
-  const operate::rank order = known->second;
-  p->slow_subscribers(order, most, [=](const auto& worst) {
-    SlowSubscribers own;
-    own.set_by(by);
-    const std::string node = clean(p->node().name);
-    for (const operate::slow_subscriber& s : worst) {
-      SlowSubscriber& to = *own.add_subscribers();
-      fill(s, to);
-      if (s.has_owner) to.set_node(node);
-    }
-    gather<SlowSubscribers>(p, r, done, [=](const gathered<SlowSubscribers>& others) {
-      done(json_response(join_rankings(own, others, order, most)));
-    });
-  });
+    co_return error_response(400, "cannot sort by " + by,
+                             "bytes, messages, latency, behind, held or dropped");
+  const auto worst = co_await p.clients->slowest(known->second, most);
+  SlowSubscribers own;
+  own.set_by(by);
+  for (const operate::slow_subscriber& s : worst) {
+    SlowSubscriber& to = *own.add_subscribers();
+    fill(s, to);
+    if (s.has_owner) to.set_node(clean(p.name()));
+  }
+  const auto others = co_await gather<SlowSubscribers>(p, r);
+  co_return join_rankings(std::move(own), others, known->second, most);
 }
 
-// Calls `go_on` with the client's session, lets the node answer that has it, or answers that there
-// is none. Only a session from the database comes with its filters.
-void with_client(const std::shared_ptr<const client_provider>& p, const request& r,
-                 const respond& done, std::function<void(const operate::client_facts&)> go_on) {
+// The session of the request's client; only one from the database comes with its filters. If
+// another node has the session, that node's response ends the request.
+task<operate::client_facts> find_client(provider& p, request r) {
   const std::string& id = r.parameters.at("id");
-  p->client(id, [p, r, id, done,
-                 go_on = std::move(go_on)](const std::optional<operate::session_facts>& f) {
-    if (!f) return done(node_timeout());
-    if (f->found) return go_on({*f, {}});
-    if (!f->node.empty() && !r.from_node) return p->ask_node(f->node, r, done);
-    if (p->database) return with_offline_client(p, r, done, go_on);
-    done(error_response(404, "there is no session of client \"" + id + "\""));
-  });
+  operate::client_facts client;
+  static_cast<operate::session_facts&>(client) = co_await p.clients->find(id);
+  if (client.found) co_return client;
+  if (!client.node.empty() && !r.from_node)
+    co_return failure(co_await p.cluster->ask(client.node, r));
+  std::optional<operate::stored_client> stored;
+  if (p.database) stored = co_await p.database->find_client(id);
+  if (!stored) co_return error_response(404, "there is no session of client \"" + id + "\"");
+  if (!stored->node.empty() && stored->node != p.name() && p.cluster && !r.from_node)
+    co_return failure(co_await p.cluster->ask(stored->node, r));
+  co_return *std::move(stored);
 }
 
-void fill(const operate::pending_message& from, PendingMessage& to) {
-  to.set_topic(clean(from.topic));
-  to.set_qos(from.qos);
-  to.set_payload_bytes(static_cast<double>(from.payload_bytes));
-  to.set_in_flight(from.in_flight);
-  if (from.expires_ms != 0) to.set_expires_ms(static_cast<double>(from.expires_ms));
-  if (from.id.empty()) return;
-  to.set_message_id(clean(from.id));
-  to.set_published_ms(static_cast<double>(from.published_ms));
+task<PendingMessages> list_pending(provider& p, request r) {
+  const operate::client_facts f = co_await find_client(p, r);
+  PendingMessages out = co_await p.clients->queue_front(f.client_id, r.number("max"));
+  out.set_total(std::max<uint64_t>(f.queued_messages + f.in_flight, out.messages_size()));
+  co_return out;
 }
 
-void list_pending(const std::shared_ptr<const client_provider>& p, const request& r,
-                  const respond& done) {
-  const size_t most = r.number("max");
-  with_client(p, r, done, [p, most, done](const operate::session_facts& f) {
-    const uint64_t total = f.queued_messages + f.in_flight;
-    p->queue_front(
-        f.client_id, most, [total, done](const absl::StatusOr<operate::queue_front>& front) {
-          if (!front.ok())
-            return done(error_response(503, std::string(front.status().message()), "try again"));
-          PendingMessages out;
-          for (const operate::pending_message& m : front->messages) fill(m, *out.add_messages());
-          out.set_total(static_cast<double>(std::max<uint64_t>(total, front->messages.size())));
-          done(json_response(out));
-        });
-  });
+task<Client> show_client(provider& p, request r) {
+  operate::client_facts f = co_await find_client(p, std::move(r));
+  const bool is_complete = p.database && !f.connected && f.filters.size() == f.subscriptions;
+  if (!is_complete) f.filters = co_await p.clients->subscriptions(f.client_id);
+  Client out;
+  fill(f, is_complete ? f.node : p.name(), out);
+  co_return out;
 }
 
-void show_client(const std::shared_ptr<const client_provider>& p, const request& r,
-                 const respond& done) {
-  with_client(p, r, done, [p, done](const operate::client_facts& f) {
-    const auto answer = [done, f](auto filters, const std::string& node) {
-      Client c;
-      fill(operate::client_facts{f, std::move(filters)}, node, c);
-      done(json_response(c));
-    };
-    if (p->database && !f.connected && f.filters.size() == f.subscriptions)
-      return answer(f.filters, f.node);
-    p->subscriptions(f.client_id,
-                     [p, answer](auto filters) { answer(std::move(filters), p->node().name); });
-  });
+task<Done> disconnect_client(provider& p, request r) {
+  const operate::client_facts f = co_await find_client(p, r);
+  if (f.connected)
+    p.clients->disconnect(f.client_id, "disconnected by an operator", r.is_true("delayWill"));
+  co_return counted(f.connected ? 1 : 0);
 }
 
-void disconnect_client(const std::shared_ptr<const client_provider>& p, const request& r,
-                       const respond& done) {
-  with_client(p, r, done,
-              [p, done, delays_will = r.is_true("delayWill")](const operate::session_facts& f) {
-                if (f.connected)
-                  p->disconnect_client(f.client_id, "disconnected by an operator", delays_will);
-                done(count_response(f.connected ? 1 : 0));
-              });
-}
-
-void end_session(const std::shared_ptr<const client_provider>& p, const request& r,
-                 const respond& done) {
-  with_client(p, r, done, [p, done](const operate::session_facts& f) {
-    if (p->database) return end_stored_session(p, f.client_id, done);
-    p->end_session(f.client_id, [done](bool is_stored) {
-      done(is_stored ? count_response(1)
-                     : error_response(504, "the disk has not confirmed the end of the session",
-                                      "it can return after a crash; see `dunlin status`"));
-    });
-  });
+task<Done> end_session(provider& p, request r) {
+  const operate::client_facts f = co_await find_client(p, std::move(r));
+  if (p.database)
+    co_await end_stored_session(p, f.client_id);
+  else
+    co_await p.clients->end_session(f.client_id);
+  co_return counted(1);
 }
 
 }  // namespace
 
-void add_clients(router& r, const std::shared_ptr<const client_provider>& p) {
+void add_clients(router& r, provider& p) {
   r.add("GET", "/api/v1/slow-subscribers", right::read, with(p, list_slow_subscribers))
-      .describe<SlowSubscribers>("Subscribers of all nodes that do not keep up.")
+      .describe("Subscribers of all nodes that do not keep up.")
       .query({param::text("by").about(
                   "The ranking: bytes (default), messages, latency, behind, held or dropped."),
               param::page_size(20)});
-  r.add("GET", "/api/v1/clients/{id}", right::read, with(p, show_client))
-      .describe<Client>("One client.");
+  r.add("GET", "/api/v1/clients/{id}", right::read, with(p, show_client)).describe("One client.");
   r.add("GET", "/api/v1/clients/{id}/queue", right::read, with(p, list_pending))
-      .describe<PendingMessages>("The first messages in a client's queue.")
+      .describe("The first messages in a client's queue.")
       .query({param::page_size()});
   r.add("DELETE", "/api/v1/clients/{id}", right::operate, with(p, disconnect_client))
-      .describe<Done>("Disconnects a client.")
+      .describe("Disconnects a client.")
       .query({param::boolean("delayWill")
                   .about("Publishes no will if the client returns within limits.will_grace_s.")});
   r.add("DELETE", "/api/v1/clients/{id}/session", right::operate, with(p, end_session))
-      .describe<Done>("Ends the session of a client.");
+      .describe("Ends the session of a client.");
 }
 
 }  // namespace dunlin::api

@@ -17,6 +17,7 @@ namespace dunlin::api {
 namespace {
 
 constexpr const char* form = R"(send {"topic": "home/lamp", "payload": "on", "qos": 1})";
+constexpr const char* batch_form = R"(send {"topics": ["in/ann", "in/bob"], "payload": "hi"})";
 
 // Reads all but the topic of a Publish or PublishBatch. Returns what is wrong, or nothing.
 template <class Request>
@@ -71,39 +72,38 @@ std::optional<std::string> read(const PublishBatch& in, operate::publication& ou
 }
 
 // The text also has the ID, for callers that get or log only the oldest fields.
-response unconfirmed_publish(const std::string& id) {
+failure unconfirmed_publish(const std::string& id) {
   Error e;
   e.set_error("the receivers did not respond in time");
   e.set_hint("message " + id + " may still arrive; a second request can duplicate it");
   e.set_message_id(id);
-  return json_response(e, 503);
+  return failure(json_response(e, 503));
 }
 
-void publish_message(const client_provider& p, const request& r, const respond& done) {
-  Publish in;
+task<Published> publish_message(provider& p, request r, Publish in) {
   operate::publication m;
-  if (const auto wrong = from_json(r.body, in)) return done(error_response(400, *wrong, form));
-  if (const auto wrong = read(in, m)) return done(error_response(400, *wrong, form));
+  // The request may wait for long, and keeps no copy of the payload meanwhile.
+  if (const auto wrong = read(Publish(std::move(in)), m))
+    co_return error_response(400, *wrong, form);
   rules::copy_trace_context(r.headers, m.user_properties);
   const std::string id = m.id = p.new_message_id();
   if (r.early_response) *r.early_response = [id] { return unconfirmed_publish(id); };
-  p.publish(std::move(m), [done, id](operate::published what) {
-    if (what == operate::published::no_answer) return done(unconfirmed_publish(id));
-    if (what == operate::published::refused)
-      return done(error_response(422, "a receiver's queue is full, or the message is too long",
-                                 "see limits.packet_bytes_max and limits.queue_messages_max"));
-    Published out;
-    out.set_message_id(id);
-    out.set_received(what == operate::published::received);
-    if (what == operate::published::dropped) out.set_dropped(true);
-    done(json_response(out));
-  });
+  const operate::published what = co_await p.topics->publish(std::move(m));
+  if (what == operate::published::no_answer) co_return unconfirmed_publish(id);
+  if (what == operate::published::refused)
+    co_return error_response(422, "a receiver's queue is full, or the message is too long",
+                             "see limits.packet_bytes_max and limits.queue_messages_max");
+  Published out;
+  out.set_message_id(id);
+  out.set_received(what == operate::published::received);
+  if (what == operate::published::dropped) out.set_dropped(true);
+  co_return out;
 }
 
-// The results of a batch, which arrive on any thread.
+// The results of a batch, which arrive on any thread. An early response shows them at any time.
 class batch_results {
  public:
-  batch_results(const client_provider& p, const PublishBatch& in) : due_(in.topics_size()) {
+  batch_results(provider& p, const PublishBatch& in) {
     for (const std::string& topic : in.topics()) {
       PublishResult& result = *all_.add_results();
       result.set_topic(topic);
@@ -113,26 +113,24 @@ class batch_results {
   }
 
   const std::string& message_id(int i) const { return all_.results(i).message_id(); }
-  // Returns whether it was the last one.
-  bool set(int i, operate::published what) {
+  task<> record(int i, task<operate::published> publish) {
     using operate::published;
+    const published what = co_await std::move(publish);
     const std::lock_guard lock(mutex_);
     if (what != published::no_answer)
       all_.mutable_results(i)->set_status(what == published::received      ? "received"
                                           : what == published::dropped     ? "dropped"
                                           : what == published::no_receiver ? "no_receiver"
                                                                            : "refused");
-    return --due_ == 0;
   }
-  response so_far() {
+  PublishedBatch so_far() {
     const std::lock_guard lock(mutex_);
-    return json_response(all_);
+    return all_;
   }
 
  private:
   std::mutex mutex_;
   PublishedBatch all_;
-  int due_;
 };
 
 // The memory of the copies, with their bookkeeping while they wait.
@@ -149,107 +147,88 @@ uint64_t bytes_of_copies(const PublishBatch& in, const operate::publication& m) 
 
 // Each topic is a publish of its own. Together they would share one acknowledgement and one place
 // in the order of admission, so a slow receiver of one topic would delay all of them.
-void publish_to_topics(const client_provider& p, const request& r, const respond& done) {
-  constexpr const char* batch_form = R"(send {"topics": ["in/ann", "in/bob"], "payload": "hi"})";
-  PublishBatch in;
-  operate::publication m;
-  if (const auto wrong = from_json(r.body, in))
-    return done(error_response(400, *wrong, batch_form));
-  if (const auto wrong = read(in, m)) return done(error_response(400, *wrong, batch_form));
-  rules::copy_trace_context(r.headers, m.user_properties);
-  if (r.reserve_copies)
-    if (const auto refusal = r.reserve_copies(bytes_of_copies(in, m))) return done(*refusal);
-  const auto results = std::make_shared<batch_results>(p, in);
-  if (r.early_response) *r.early_response = [results] { return results->so_far(); };
-  for (int i = 0; i < in.topics_size(); ++i) {
-    m.topic = in.topics(i);
-    m.id = results->message_id(i);
-    p.publish(m, [results, i, done](operate::published what) {
-      if (results->set(i, what)) done(results->so_far());
-    });
+task<PublishedBatch> publish_to_topics(provider& p, request r, PublishBatch in) {
+  std::shared_ptr<batch_results> results;
+  std::vector<task<>> publishes;
+  {  // While the request waits, only the copies take memory.
+    const PublishBatch batch = std::move(in);
+    operate::publication m;
+    if (const auto wrong = read(batch, m)) co_return error_response(400, *wrong, batch_form);
+    rules::copy_trace_context(r.headers, m.user_properties);
+    if (r.reserve_copies)
+      if (const auto refusal = r.reserve_copies(bytes_of_copies(batch, m))) co_return *refusal;
+    results = std::make_shared<batch_results>(p, batch);
+    for (int i = 0; i < batch.topics_size(); ++i) {
+      m.topic = batch.topics(i);
+      m.id = results->message_id(i);
+      publishes.push_back(results->record(i, p.topics->publish(m)));
+    }
   }
+  if (r.early_response) *r.early_response = [results] { return json_response(results->so_far()); };
+  co_await when_all(std::move(publishes));
+  co_return results->so_far();
 }
 
-response online(const std::string& id, bool is) {
+task<Online> show_client_online(provider& p, request r) {
+  const std::string& id = r.parameters.at("id");
+  const operate::session_facts f = co_await p.clients->find(id);
   Online out;
   out.set_client_id(clean(id));
-  out.set_online(is);
-  return json_response(out);
-}
-
-// Another node has the session.
-void ask_other(const client_provider& p, const std::string& node, const std::string& id,
-               const respond& done) {
-  request whole{.method = "GET", .path = "/api/v1/clients/" + percent_encode(id)};
-  whole.parameters["id"] = id;
-  p.ask_node(node, whole, [id, done](const response& r) {
-    Client c;
-    if (r.status == 404) return done(online(id, false));  // it has ended meanwhile
-    if (r.status != 200 || from_answer(r.body, c)) return done(r);
-    done(online(id, c.connected()));
-  });
-}
-
-void show_client_online(const std::shared_ptr<const client_provider>& p, const request& r,
-                        const respond& done) {
-  const std::string& id = r.parameters.at("id");
-  p->client(id, [p, id, done](const std::optional<operate::session_facts>& f) {
-    if (!f) return done(node_timeout());
-    if (!f->found && !f->node.empty()) return ask_other(*p, f->node, id, done);
-    done(online(id, f->found && f->connected));
-  });
+  out.set_online(f.found && f.connected);
+  if (f.found || f.node.empty()) co_return out;
+  const response there = co_await p.cluster->ask(
+      f.node, {.method = "GET", .path = "/api/v1/clients/" + percent_encode(id)});
+  if (there.status == 404) co_return out;  // it has ended meanwhile
+  Client c;
+  if (there.status != 200 || from_answer(there.body, c)) co_return failure(there);
+  out.set_online(c.connected());
+  co_return out;
 }
 
 // Searches the sessions of this node, and then asks the others for their first such client.
-void is_user_online(const std::shared_ptr<const client_provider>& p, const std::string& name,
-                    const operate::client_place& from, const respond& done) {
-  const auto answer = [name, done](bool is) {
-    UserOnline out;
-    out.set_user_name(clean(name));
-    out.set_online(is);
-    done(json_response(out));
-  };
-  const auto of_others = [answer, done](const gathered<Clients>& others) {
-    bool is_complete = others.not_heard.empty();
-    for (const auto& [node, there] : others.responses) {
-      is_complete &= there.next().empty();
-      if (there.clients_size() > 0) return answer(true);
-    }
-    is_complete ? answer(false) : done(try_again("another node did not respond in time"));
-  };
-  p->clients({.from = from, .most = 1, .user = name, .connected = true},
-             [=](const std::optional<operate::client_page>& page) {
-               if (!page) return done(try_again("the node did not respond in time"));
-               if (!page->items.empty()) return answer(true);
-               if (page->next) return is_user_online(p, name, *page->next, done);
-               gather<Clients>(p,
-                               {.method = "GET",
-                                .path = "/api/v1/clients",
-                                .query = {{"userName", name}, {"connected", "true"}, {"max", "1"}}},
-                               done, of_others);
-             });
+task<bool> is_user_online(provider& p, std::string name) {
+  for (std::optional from = operate::client_place(); from;) {
+    const auto page = co_await attempt(
+        p.clients->list({.from = *from, .most = 1, .user = name, .connected = true}));
+    if (!page) co_return try_again("the node did not respond in time");
+    if (!page->items.empty()) co_return true;
+    from = page->next;
+  }
+  const request first{.method = "GET",
+                      .path = "/api/v1/clients",
+                      .query = {{"userName", name}, {"connected", "true"}, {"max", "1"}}};
+  const auto others = co_await gather<Clients>(p, first);
+  bool is_complete = others.not_heard.empty();
+  for (const auto& [node, there] : others.responses) {
+    if (there.clients_size() > 0) co_return true;
+    is_complete &= there.next().empty();
+  }
+  if (!is_complete) co_return try_again("another node did not respond in time");
+  co_return false;
 }
 
-void show_user_online(const std::shared_ptr<const client_provider>& p, const request& r,
-                      const respond& done) {
-  is_user_online(p, r.parameters.at("name"), {}, done);
+task<UserOnline> show_user_online(provider& p, request r) {
+  UserOnline out;
+  out.set_user_name(clean(r.parameters.at("name")));
+  out.set_online(co_await is_user_online(p, r.parameters.at("name")));
+  co_return out;
 }
 
 }  // namespace
 
-void add_messages(router& r, const std::shared_ptr<const client_provider>& p) {
+void add_messages(router& r, provider& p) {
   r.add("POST", "/api/v1/messages", right::exchange, with(p, publish_message))
-      .describe<Published>("Publishes a message.")
-      .body<Publish>("topic, and either payload or payloadBase64")
+      .describe("Publishes a message.")
+      .body("topic, and either payload or payloadBase64", form)
       .publishes([](const request&) { return true; });
   r.add("POST", "/api/v1/messages/batch", right::exchange, with(p, publish_to_topics))
-      .describe<PublishedBatch>("Publishes a message to up to 1,000 topics.")
-      .body<PublishBatch>("topics, and either payload or payloadBase64")
+      .describe("Publishes a message to up to 1,000 topics.")
+      .body("topics, and either payload or payloadBase64", batch_form)
       .publishes([](const request&) { return true; });
   r.add("GET", "/api/v1/clients/{id}/online", right::exchange, with(p, show_client_online))
-      .describe<Online>("Whether a client is connected.");
+      .describe("Whether a client is connected.");
   r.add("GET", "/api/v1/users/{name}/online", right::exchange, with(p, show_user_online))
-      .describe<UserOnline>("Whether a user has a connected client.");
+      .describe("Whether a user has a connected client.");
 }
 
 }  // namespace dunlin::api

@@ -11,14 +11,7 @@ namespace {
 constexpr int presence_users_max = 1000;
 constexpr size_t presence_clients_max = 100;  // for each user
 
-// Returns what is wrong with the request, or nothing.
-std::optional<std::string> read_presence_query(const request& r, PresenceQuery& out) {
-  if (auto wrong = from_json(r.body, out)) return wrong;
-  if (out.user_names().empty() || out.user_names_size() > presence_users_max)
-    return "userNames must have 1 to 1000 names";
-  if (std::ranges::count(out.user_names(), "") > 0) return "a name in userNames is empty";
-  return {};
-}
+constexpr const char* presence_form = R"(send {"userNames": ["ann", "bob"]})";
 
 // Every node responds with the same users in the same order.
 Presence join_presence(const std::vector<std::string>& users, client_provider::ids_by_user ids,
@@ -41,27 +34,24 @@ Presence join_presence(const std::vector<std::string>& users, client_provider::i
   return out;
 }
 
-void show_presence(const std::shared_ptr<const client_provider>& p, const request& r,
-                   const respond& done) {
-  PresenceQuery in;
-  if (const auto wrong = read_presence_query(r, in))
-    return done(error_response(400, *wrong, R"(send {"userNames": ["ann", "bob"]})"));
+task<Presence> show_presence(provider& p, request r, PresenceQuery in) {
+  if (in.user_names().empty() || in.user_names_size() > presence_users_max)
+    co_return error_response(400, "userNames must have 1 to 1000 names", presence_form);
+  if (std::ranges::contains(in.user_names(), ""))
+    co_return error_response(400, "a name in userNames is empty", presence_form);
   const std::vector<std::string> users(in.user_names().begin(), in.user_names().end());
-  const auto ask_others = [p, r, users, done](std::optional<client_provider::ids_by_user> own) {
-    if (!own) return done(try_again("the node did not respond in time"));
-    gather<Presence>(p, r, done, [users, own = *std::move(own), done](const auto& others) {
-      done(json_response(join_presence(users, own, others)));
-    });
-  };
-  p->connected_clients(users, presence_clients_max, ask_others);
+  if (p.cluster && !r.from_node) r.body = to_request_json(in);
+  auto own = co_await p.clients->connected(users, presence_clients_max);
+  const auto others = co_await gather<Presence>(p, std::move(r));
+  co_return join_presence(users, std::move(own), others);
 }
 
 }  // namespace
 
-void add_presence(router& r, const std::shared_ptr<const client_provider>& p) {
+void add_presence(router& r, provider& p) {
   r.add("POST", "/api/v1/presence", right::exchange, with(p, show_presence))
-      .describe<Presence>("The connected clients of up to 1,000 users.")
-      .body<PresenceQuery>("userNames");
+      .describe("The connected clients of up to 1,000 users.")
+      .body("userNames", presence_form);
 }
 
 }  // namespace dunlin::api

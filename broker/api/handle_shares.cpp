@@ -1,6 +1,5 @@
 // Shared subscriptions: what waits in them, what their members hold, and their removal.
 #include <algorithm>
-#include <atomic>
 #include <set>
 #include <utility>
 
@@ -12,11 +11,7 @@
 namespace dunlin::api {
 namespace {
 
-response shares_unavailable(const absl::Status& s) {
-  return error_response(503, std::string(s.message()), "try again");
-}
-
-response no_such_share(const share_query& q) {
+failure no_such_share(const share_query& q) {
   const std::string what = q.filter.empty() ? q.name : mqtt::shared_filter{q.name, q.filter}.text();
   return error_response(404, "there is no shared subscription \"" + what + '"',
                         "`dunlin shares list` lists them");
@@ -25,128 +20,101 @@ response no_such_share(const share_query& q) {
 // A name with a slash would select the filters of another group.
 bool is_group_name(const std::string& name) { return name.find('/') == std::string::npos; }
 
-void send_shares(const std::shared_ptr<const node_provider>& p, const request& r, share_query q,
-                 const respond& done) {
+task<Shares> page_of_shares(provider& p, request r, share_query q) {
   q.after = r.text("from");
   q.most = r.number("max");
+  if (!is_group_name(q.name)) co_return no_such_share(q);
+  Shares all = co_await find_shares(p, q, r.from_node ? share_scope::node : share_scope::cluster);
   const bool must_exist = !q.name.empty() && q.after.empty() && !r.from_node;
-  if (!is_group_name(q.name)) return done(no_such_share(q));
-  find_shares(p, q, r.from_node ? share_scope::node : share_scope::cluster,
-              [q, must_exist, done](const absl::StatusOr<Shares>& all) {
-                if (!all.ok()) return done(shares_unavailable(all.status()));
-                done(must_exist && all->shares().empty() ? no_such_share(q) : json_response(*all));
-              });
+  if (must_exist && all.shares().empty()) co_return no_such_share(q);
+  co_return all;
 }
 
-void list_shares(const std::shared_ptr<const node_provider>& p, const request& r,
-                 const respond& done) {
-  send_shares(p, r, {}, done);
+task<Shares> list_shares(provider& p, request r) { return page_of_shares(p, std::move(r), {}); }
+
+share_query one_share(const request& r) {
+  return {.name = r.parameters.at("name"), .filter = r.text("filter"), .with_members = true};
 }
 
-void show_share(const std::shared_ptr<const node_provider>& p, const request& r,
-                const respond& done) {
-  send_shares(p, r,
-              {.name = r.parameters.at("name"), .filter = r.text("filter"), .with_members = true},
-              done);
+task<Shares> show_share(provider& p, request r) {
+  share_query q = one_share(r);
+  return page_of_shares(p, std::move(r), std::move(q));
+}
+
+// Nothing if there is no such shared subscription. Fails if it must not be removed.
+task<std::optional<Share>> find_removable(provider& p, share_query what) {
+  const Shares all = co_await find_shares(p, std::move(what), share_scope::cluster);
+  // Without a database, only that node knows its members.
+  if (!p.database && !all.not_heard().empty())
+    co_return error_response(503, "node " + all.not_heard(0) + " did not respond",
+                             "try again when all nodes are up");
+  if (all.shares().empty()) co_return std::nullopt;
+  const Share& s = all.shares(0);
+  if (s.declared())
+    co_return error_response(409, "the configuration declares this shared subscription",
+                             "remove the filter from topics.shared_groups on all nodes");
+  // A withheld member counts as offline, but the removal would end its live session.
+  if (s.connected_members() > 0 || std::ranges::any_of(s.members(), &ShareMember::connected))
+    co_return error_response(409, "the shared subscription has connected members",
+                             "stop them first; `dunlin shares show` lists them");
+  co_return s;
+}
+
+// Whether it has worked shows in the next look at the group.
+task<> end_member_session(provider& p, std::string node, std::string client_id) {
+  const std::string path = "/api/v1/clients/" + percent_encode(client_id) + "/session";
+  if (node.empty() || node == p.name() || !p.cluster)
+    std::ignore = co_await attempt(p.clients->end_session(client_id));
+  else
+    co_await p.cluster->ask(node, {.method = "DELETE", .path = path});
 }
 
 // Sessions end in the background, so this looks at the group until it is gone.
-struct share_removal : std::enable_shared_from_this<share_removal> {
-  static constexpr uint64_t timeout_ms = 8000;
-  static constexpr std::chrono::milliseconds look_interval{50};
-
-  void look() {
-    find_shares(
-        p, what, share_scope::cluster,
-        [me = shared_from_this()](const absl::StatusOr<Shares>& all) {
-          if (!all.ok()) return me->done(shares_unavailable(all.status()));
-          // Without a database, only that node knows its members.
-          if (!me->p->database && !all->not_heard().empty())
-            return me->done(error_response(503, "node " + all->not_heard(0) + " did not respond",
-                                           "try again when all nodes are up"));
-          if (!all->shares().empty()) return me->remove(all->shares(0));
-          me->has_begun ? me->finish() : me->done(no_such_share(me->what));
-        });
-  }
-
-  void finish() const {
-    if (!p->shares->when_stored) return done(json_response(result));
-    p->shares->when_stored([done = done, removed = json_response(result)](bool is_stored) {
-      done(is_stored ? removed
-                     : error_response(504, "the disk has not confirmed the removal",
-                                      "the group can return after a crash; see `dunlin status`"));
-    });
-  }
-
-  void remove(const Share& s) {
-    if (s.declared())
-      return done(error_response(409, "the configuration declares this shared subscription",
-                                 "remove the filter from topics.shared_groups on all nodes"));
-    // A withheld member counts as offline, but the removal would end its live session.
-    if (s.connected_members() > 0 || std::ranges::any_of(s.members(), &ShareMember::connected))
-      return done(error_response(409, "the shared subscription has connected members",
-                                 "stop them first; `dunlin shares show` lists them"));
-    const bool is_first = !std::exchange(has_begun, true);
-    if (is_first) {
-      result.set_messages(s.queued_messages() + s.held_messages());
-      until_ms = p->monotonic_ms() + timeout_ms;
-      if (p->shares->release_queue) p->shares->release_queue(s);
-    } else if (p->monotonic_ms() >= until_ms) {
-      return done(error_response(503, "the removal has not finished", "repeat the request"));
-    }
-    const auto look_again = [me = shared_from_this()] { me->look(); };
-    std::vector<const ShareMember*> members;
-    for (const ShareMember& m : s.members())
-      if (ended.insert(m.client_id()).second) members.push_back(&m);
-    result.set_sessions(static_cast<double>(ended.size()));
-    if (members.empty()) return is_first ? look_again() : p->after(look_interval, look_again);
-    const auto due = std::make_shared<std::atomic<size_t>>(members.size());
-    for (const ShareMember* m : members)
-      end_session(*m, [due, look_again] {
-        if (--*due == 0) look_again();
-      });
-  }
-
-  void end_session(const ShareMember& m, const std::function<void()>& then) const {
-    if (m.node().empty() || m.node() == p->node().name || !p->ask_node)
-      return p->shares->end_session(m.client_id(), [then](bool) { then(); });
-    const std::string path = "/api/v1/clients/" + percent_encode(m.client_id()) + "/session";
-    p->ask_node(m.node(), {.method = "DELETE", .path = path}, [then](const response&) { then(); });
-  }
-
-  std::shared_ptr<const node_provider> p;
-  share_query what;
-  respond done;
-  bool has_begun = false;
-  uint64_t until_ms = 0;
+task<RemovedShare> remove_share(provider& p, request r) {
+  constexpr uint64_t timeout_ms = 8000;
+  constexpr std::chrono::milliseconds look_interval{50};
+  const share_query what = one_share(r);
+  if (what.name.empty() || !is_group_name(what.name)) co_return no_such_share(what);
+  std::optional<Share> share = co_await find_removable(p, what);
+  if (!share) co_return no_such_share(what);
+  RemovedShare removed;
+  removed.set_messages(share->queued_messages() + share->held_messages());
+  const uint64_t until_ms = p.monotonic_ms() + timeout_ms;
+  if (p.database)
+    p.database->release_queue(*share);
+  else
+    p.topics->release_queue(*share);
   std::set<std::string> ended;
-  RemovedShare result;
-};
-
-void remove_share(const std::shared_ptr<const node_provider>& p, const request& r,
-                  const respond& done) {
-  const auto removal = std::make_shared<share_removal>();
-  removal->p = p;
-  removal->what = {
-      .name = r.parameters.at("name"), .filter = r.text("filter"), .with_members = true};
-  removal->done = done;
-  const std::string& name = removal->what.name;
-  if (name.empty() || !is_group_name(name)) return done(no_such_share(removal->what));
-  removal->look();
+  for (bool is_first = true; share; is_first = false) {
+    if (p.monotonic_ms() >= until_ms)
+      co_return error_response(503, "the removal has not finished", "repeat the request");
+    std::vector<task<>> endings;
+    for (const ShareMember& m : share->members())
+      if (ended.insert(m.client_id()).second)
+        endings.push_back(end_member_session(p, m.node(), m.client_id()));
+    if (endings.empty() && !is_first) co_await sleep_for(p, look_interval);
+    co_await when_all(std::move(endings));
+    share = co_await find_removable(p, what);
+  }
+  if (!co_await p.topics->await_disk())
+    co_return error_response(504, "the disk has not confirmed the removal",
+                             "the group can return after a crash; see `dunlin status`");
+  removed.set_sessions(static_cast<double>(ended.size()));
+  co_return removed;
 }
 
 }  // namespace
 
-void add_shares(router& r, const std::shared_ptr<const node_provider>& p) {
+void add_shares(router& r, provider& p) {
   r.add("GET", "/api/v1/shares", right::read, with(p, list_shares))
-      .describe<Shares>("The shared subscriptions of the cluster.")
+      .describe("The shared subscriptions of the cluster.")
       .query({param::page_size(), param::cursor()});
   r.add("GET", "/api/v1/shares/{name}", right::read, with(p, show_share))
-      .describe<Shares>("The filters of one group, and what each member holds.")
+      .describe("The filters of one group, and what each member holds.")
       .query({param::text("filter").about("Only this topic filter."), param::page_size(),
               param::cursor()});
   r.add("DELETE", "/api/v1/shares/{name}", right::operate, with(p, remove_share))
-      .describe<RemovedShare>(
+      .describe(
           "Deletes the messages of a shared subscription, and ends its members' sessions, with "
           "their other subscriptions and messages. "
           "409 while it is declared or has a connected member.")

@@ -55,8 +55,8 @@ task<bool> end_session_of(provider& p, std::string user, std::string id) {
 
 task<command::search_page> find_open_commands(provider& p, std::string user, std::string after) {
   const auto page = co_await callback<absl::StatusOr<command::search_page>>([&](auto& done) {
-    command::search(*p.commands, {.range = {.after = after, .open = true}, .user = user, .most = 100},
-                    done);
+    command::search(*p.commands,
+                    {.range = {.after = after, .open = true}, .user = user, .most = 100}, done);
   });
   if (absl::IsInvalidArgument(page.status())) co_return invalid_cursor();
   if (!page.ok()) co_return try_again(std::string(page.status().message()));
@@ -101,7 +101,8 @@ struct user_purge {
       co_await confirm_due();
       has_found_sessions = false;
       if (p.cluster)
-        if (auto absent = check_absent_nodes(p, co_await p.cluster->facts())) co_await fail(*absent);
+        if (auto absent = check_absent_nodes(p, co_await p.cluster->facts()))
+          co_await fail(*absent);
       co_await end_own_sessions();
       co_await ask_other_nodes();
       if (p.database) co_await end_stored_sessions();
@@ -152,8 +153,8 @@ struct user_purge {
     for (const auto some : ids | std::views::chunk(sessions_at_once_max)) {
       co_await confirm_due();
       has_found_sessions = true;
-      const std::vector<bool> ended =
-          co_await when_all(some, [&](const std::string& id) { return end_session_of(p, user, id); });
+      const std::vector<bool> ended = co_await when_all(
+          some, [&](const std::string& id) { return end_session_of(p, user, id); });
       report.set_sessions(report.sessions() + std::ranges::count(ended, true));
     }
   }
@@ -166,7 +167,8 @@ struct user_purge {
     const auto cancel = [&](const command::Record& r) {
       return cancel_open_command(p, r.client_id(), r.id());
     };
-    const std::vector<bool> were_open = co_await from_command_store(p, when_all(page.records, cancel));
+    const std::vector<bool> were_open =
+        co_await from_command_store(p, when_all(page.records, cancel));
     report.set_commands(report.commands() + std::ranges::count(were_open, true));
     co_return page.next;
   }
@@ -218,9 +220,9 @@ task<UserPurged> purge_user(provider& p, request r) {
   }
   if (const auto keys = p.catalog->product();
       (keys && keys->has(purge.user)) || p.catalog->is_configured_user(purge.user))
-    co_return error_response(
-        409, '"' + clean(purge.user) + "\" is a user or a key of the configuration",
-        "remove it from access.users or product.keys, and reload first");
+    co_return error_response(409,
+                             '"' + clean(purge.user) + "\" is a user or a key of the configuration",
+                             "remove it from access.users or product.keys, and reload first");
   std::string after;
   if (!absl::WebSafeBase64Unescape(r.text("from"), &after)) co_return invalid_cursor();
   if (r.text("from").empty()) {

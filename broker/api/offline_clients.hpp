@@ -2,8 +2,6 @@
 // Only for a provider that has `database`.
 #pragma once
 
-#include <functional>
-#include <memory>
 #include <optional>
 #include <string>
 
@@ -16,19 +14,11 @@ namespace dunlin::api {
 // that `from` names, or none if it names no such place.
 std::optional<std::string> offline_place(const std::string& from);
 
-// Fills the rest of the page with offline sessions, and responds.
-void add_offline_clients(const client_provider& p, operate::client_query what,
-                         const std::string& place, Clients page, const respond& done);
+// Fills the rest of the page with offline sessions.
+task<Clients> add_offline_clients(provider& p, operate::client_query what, std::string place,
+                                  Clients page);
 
-// For a client that no node is known to have: calls `found` if it is offline, else responds.
-void with_offline_client(const std::shared_ptr<const client_provider>& p, const request& r,
-                         const respond& done,
-                         std::function<void(const operate::client_facts&)> found);
-
-// Responds when the end of the session has committed.
-void end_stored_session(const std::shared_ptr<const client_provider>& p,
-                        const std::string& client_id, const respond& done);
-
-response database_error(const absl::Status& s);  // 503
+// Ends when the end of the session has committed.
+task<> end_stored_session(provider& p, std::string client_id);
 
 }  // namespace dunlin::api

@@ -7,6 +7,7 @@
 
 #include <absl/status/statusor.h>
 
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -47,6 +48,9 @@ namespace dunlin::api {
 class catalog_provider;  // catalog_provider.hpp
 class rule_provider;     // rule_provider.hpp
 struct known_features;   // node_features.cpp
+
+inline constexpr std::chrono::seconds control_timeout{2};  // for the reactors of this node
+inline constexpr std::chrono::seconds store_timeout{8};    // includes a sync of the disk
 
 // The sessions on this node: broker/session/control/local_clients.hpp. With PostgreSQL, a subclass
 // adds what the database has: broker/modes/postgresql/admin/stored_figures.hpp.

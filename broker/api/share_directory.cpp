@@ -3,7 +3,6 @@
 #include <absl/strings/ascii.h>
 
 #include <algorithm>
-#include <atomic>
 #include <map>
 #include <utility>
 
@@ -12,22 +11,6 @@
 
 namespace dunlin::api {
 namespace {
-
-// Calls `done` with the first answer, or with `otherwise` when the time is over.
-shares_reply or_after(const node_provider& p, std::chrono::milliseconds most,
-                      const absl::StatusOr<Shares>& otherwise, const shares_reply& done) {
-  struct once {
-    std::atomic<bool> called{false};
-    shares_reply done;
-  };
-  const auto state = std::make_shared<once>();
-  state->done = done;
-  auto answer = [state](absl::StatusOr<Shares> all) {
-    if (!state->called.exchange(true)) std::exchange(state->done, nullptr)(std::move(all));
-  };
-  p.after(most, [answer, otherwise] { answer(otherwise); });
-  return answer;
-}
 
 void add_node_figures(const Share& from, Share& to) {
   to.set_queued_messages(to.queued_messages() + from.queued_messages());
@@ -71,25 +54,20 @@ Shares join_shares(Shares all, const Shares& more, size_t most,
   return all;
 }
 
-void ask_other_nodes(const std::shared_ptr<const node_provider>& p, const share_query& q,
-                     const shares_reply& done) {
+task<Shares> shares_of_other_nodes(provider& p, share_query q) {
   request r{.method = "GET",
             .path = q.name.empty() ? "/api/v1/shares" : "/api/v1/shares/" + percent_encode(q.name),
             .query = {{"from", q.after}, {"max", std::to_string(q.most)}}};
   if (!q.filter.empty()) r.query["filter"] = q.filter;
-  const auto failed = [done](const response&) {
-    done(absl::UnavailableError("the node did not respond in time"));
-  };
-  gather<Shares>(p, r, failed, [done, most = q.most](const gathered<Shares>& others) {
-    Shares all;
-    for (const auto& [node, there] : others.responses)
-      all = join_shares(std::move(all), there, most, add_node_figures);
-    for (const std::string& node : others.not_heard) all.add_not_heard(node);
-    done(std::move(all));
-  });
+  const auto others = co_await gather<Shares>(p, std::move(r));
+  Shares all;
+  for (const auto& [node, there] : others.responses)
+    all = join_shares(std::move(all), there, q.most, add_node_figures);
+  for (const std::string& node : others.not_heard) all.add_not_heard(node);
+  co_return all;
 }
 
-Shares with_settings(const node_provider& p, Shares all) {
+Shares with_settings(const provider& p, Shares all) {
   const auto configuration = p.configuration();
   const proto::Topics& topics = configuration->values.topics();
   for (Share& s : *all.mutable_shares()) {
@@ -102,17 +80,6 @@ Shares with_settings(const node_provider& p, Shares all) {
     rank_members(s);
   }
   return all;
-}
-
-void add_stored_shares(const std::shared_ptr<const node_provider>& p, const share_query& q,
-                       const Shares& of_nodes, const shares_reply& done) {
-  if (!p->shares->stored) return done(with_settings(*p, of_nodes));
-  p->shares->stored(q, [p, most = q.most, of_nodes, done](const absl::StatusOr<Shares>& stored) {
-    if (!stored.ok())
-      return done(absl::UnavailableError("the database is unavailable: " +
-                                         std::string(stored.status().message())));
-    done(with_settings(*p, join_shares(of_nodes, *stored, most, use_stored_figures)));
-  });
 }
 
 }  // namespace
@@ -128,25 +95,23 @@ void rank_members(Share& s) {
     all.DeleteSubrange(share_members_max, all.size() - share_members_max);
 }
 
-void find_shares(const std::shared_ptr<const node_provider>& p, const share_query& q,
-                 share_scope scope, const shares_reply& done) {
-  using std::chrono::seconds;
-  if (!p->shares) return done(Shares{});
-  const bool is_scrape = scope == share_scope::scrape;
-  const auto timeout = absl::UnavailableError("the node did not respond in time");
-  const auto with_own = [p, q, scope, is_scrape, done](absl::StatusOr<Shares> own) {
-    if (!own.ok() || scope == share_scope::node) return done(std::move(own));
-    const auto& has_queues = p->shares->has_stored_queues;
-    if (is_scrape && own->shares().empty() && !(has_queues && has_queues()))
-      return done(std::move(own));
-    const shares_reply with_others = [p, q, own, done](const absl::StatusOr<Shares>& others) {
-      if (!others.ok()) return done(others);
-      add_stored_shares(p, q, join_shares(*own, *others, q.most, add_node_figures), done);
-    };
-    ask_other_nodes(p, q,
-                    is_scrape ? or_after(*p, seconds(1), Shares{}, with_others) : with_others);
-  };
-  p->shares->local(q, or_after(*p, seconds(2), timeout, with_own));
+task<Shares> find_shares(provider& p, share_query q, share_scope scope) {
+  Shares all = co_await p.topics->shares(q);
+  if (scope == share_scope::node) co_return all;
+  Shares others;
+  if (scope == share_scope::cluster) {
+    others = co_await shares_of_other_nodes(p, q);
+  } else {
+    if (all.shares().empty() && !(p.database && p.database->has_share_queues())) co_return all;
+    others =
+        co_await or_empty(with_timeout(p, std::chrono::seconds(1), shares_of_other_nodes(p, q)));
+  }
+  all = join_shares(std::move(all), others, q.most, add_node_figures);
+  if (p.database) {
+    const Shares stored = co_await p.database->shares(q);
+    all = join_shares(std::move(all), stored, q.most, use_stored_figures);
+  }
+  co_return with_settings(p, std::move(all));
 }
 
 }  // namespace dunlin::api

@@ -1,8 +1,5 @@
 // The metrics of shared subscriptions. A series is the sum over the filters of one group.
-#include <deque>
 #include <map>
-#include <mutex>
-#include <optional>
 #include <utility>
 
 #include "broker/api/share_directory.hpp"
@@ -13,7 +10,7 @@ namespace {
 
 constexpr size_t unlisted_shares_max = 100;
 constexpr size_t cheap_reads_by_name = 8;  // more cost as much as a long page
-constexpr std::chrono::seconds share_scrape_timeout{2};
+constexpr uint64_t share_scrape_ms_max = 2000;
 
 using shares_by_name = std::map<std::string, std::vector<Share>>;
 
@@ -46,83 +43,59 @@ std::string render_shares(const shares_by_name& all) {
   return w.take();
 }
 
-// A short page usually has all groups that are shown, and otherwise a long one. The listed groups
-// that it lacks are read by name.
-struct share_scrape : std::enable_shared_from_this<share_scrape> {
-  void read(const share_query& q) {
-    find_shares(p, q, share_scope::scrape,
-                [me = shared_from_this(), q](const absl::StatusOr<Shares>& page) {
-                  std::optional<share_query> next;
-                  if (page.ok()) next = me->take(q, *page);
-                  next ? me->read(*next) : me->finish();
-                });
-  }
-
-  // Returns what is to be read next.
-  std::optional<share_query> take(const share_query& q, const Shares& page) {
-    const std::lock_guard lock(mutex);
-    if (!done) return std::nullopt;
-    if (q.name.empty()) {
-      const bool is_enough = take_first(page);
-      if (!is_enough && q.most == short_share_page) return share_query{};
-    } else {
-      partial.insert(partial.end(), page.shares().begin(), page.shares().end());
-      if (!page.next().empty()) return share_query{.name = q.name, .after = page.next()};
-      found[q.name] = std::exchange(partial, {});
-    }
-    if (unread.empty()) return std::nullopt;
-    share_query next{.name = std::move(unread.front())};
-    unread.pop_front();
-    return next;
-  }
-
-  bool take_first(const Shares& page) {
-    found.clear();
-    unread.clear();
-    // The page may end within its last group.
-    const std::string end = page.next().substr(0, page.next().find('/') + 1);
-    const auto is_whole = [&](const std::string& name) { return end.empty() || name + '/' < end; };
-    const auto configuration = p->configuration();
-    for (const auto& g : configuration->values.topics().shared_groups()) {
-      if (is_whole(g.group()))
-        found.try_emplace(g.group());
-      else
-        unread.push_back(g.group());
-    }
-    const size_t most = found.size() + unlisted_shares_max;
-    for (const Share& s : page.shares())
-      if (is_whole(s.name()) && (found.size() < most || found.contains(s.name())))
-        found[s.name()].push_back(s);
-    return end.empty() || (found.size() == most && unread.size() <= cheap_reads_by_name);
-  }
-
-  // Only the first call has an effect.
-  void finish() {
-    std::unique_lock lock(mutex);
-    const auto answer = std::exchange(done, nullptr);
-    const shares_by_name all = std::exchange(found, {});
-    lock.unlock();
-    if (answer) answer(render_shares(all));
-  }
-
-  std::shared_ptr<const node_provider> p;
-  std::mutex mutex;
-  std::function<void(std::string)> done;
-  shares_by_name found;  // only complete groups
-  std::vector<Share> partial;
-  std::deque<std::string> unread;
+struct scraped_shares {
+  shares_by_name found;             // only complete groups
+  std::vector<std::string> unread;  // listed groups that are still to be read by name
+  bool is_enough = false;           // a longer first page would not help
 };
+
+scraped_shares read_first_page(const provider& p, const Shares& page) {
+  scraped_shares s;
+  // The page may end within its last group.
+  const std::string end = page.next().substr(0, page.next().find('/') + 1);
+  const auto is_whole = [&](const std::string& name) { return end.empty() || name + '/' < end; };
+  const auto configuration = p.configuration();
+  for (const auto& g : configuration->values.topics().shared_groups()) {
+    if (is_whole(g.group()))
+      s.found.try_emplace(g.group());
+    else
+      s.unread.push_back(g.group());
+  }
+  const size_t most = s.found.size() + unlisted_shares_max;
+  for (const Share& one : page.shares())
+    if (is_whole(one.name()) && (s.found.size() < most || s.found.contains(one.name())))
+      s.found[one.name()].push_back(one);
+  s.is_enough = end.empty() || (s.found.size() == most && s.unread.size() <= cheap_reads_by_name);
+  return s;
+}
+
+// A short page usually has all groups that are shown, and otherwise a long one. The listed groups
+// that it lacks are read by name. After a failure, the caller's `to` has what was read in time.
+task<> scrape_shares(provider& p, scraped_shares* to) {
+  const auto read = [&p, until_ms = p.monotonic_ms() + share_scrape_ms_max](share_query q) {
+    const std::chrono::milliseconds left(until_ms - std::min(until_ms, p.monotonic_ms()));
+    return with_timeout(p, left, find_shares(p, std::move(q), share_scope::scrape));
+  };
+  *to = read_first_page(p, co_await read({.most = short_share_page}));
+  if (!to->is_enough) *to = read_first_page(p, co_await read(share_query()));
+  for (const std::string& name : to->unread) {
+    std::vector<Share> filters;
+    std::string after;
+    do {
+      const Shares page = co_await read({.name = name, .after = after});
+      filters.insert(filters.end(), page.shares().begin(), page.shares().end());
+      after = page.next();
+    } while (!after.empty());
+    to->found[name] = std::move(filters);
+  }
+}
 
 }  // namespace
 
-void share_metrics(const std::shared_ptr<const node_provider>& p,
-                   const std::function<void(std::string)>& done) {
-  if (!p->shares) return done("");
-  const auto scrape = std::make_shared<share_scrape>();
-  scrape->p = p;
-  scrape->done = done;
-  p->after(share_scrape_timeout, [scrape] { scrape->finish(); });
-  scrape->read({.most = short_share_page});
+task<std::string> share_metrics(provider& p) {
+  scraped_shares scraped;
+  std::ignore = co_await attempt(scrape_shares(p, &scraped));
+  co_return render_shares(scraped.found);
 }
 
 }  // namespace dunlin::api

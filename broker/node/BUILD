@@ -33,6 +33,7 @@ dunlin_library(
         "//broker/routing",
         "//broker/routing/store",
         "//broker/session",
+        "//broker/session/control",
         "//broker/session/dry_run",
         "//cluster",
         "//net",

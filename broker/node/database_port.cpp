@@ -29,7 +29,8 @@ shared_items::apply into_catalog(catalog_service& port) {
   return [&port](std::vector<std::string> values, std::function<void(bool)> done) {
     catalog::Page page;
     for (std::string& value : values) page.add_items(std::move(value));
-    port.learn(page, [done = std::move(done)](const absl::Status& s) { done(s.ok()); });
+    port.learn_from_database(page,
+                             [done = std::move(done)](const absl::Status& s) { done(s.ok()); });
   };
 }
 
@@ -148,6 +149,12 @@ void database_port::take_over_spools(spool::takeover::rule_source running) {
     // A node that leaves adopts nothing, and does not wait for what others have left.
     node_.context().draining ? spool_->set_abandoned({}) : takeover_->poll(due);
   });
+}
+
+void database_port::provide(api::provider& p) {
+  p.clients = &figures_.emplace(node_.system(), node_.context(), p, status_.queries());
+  p.database = &state_.emplace(node_.context(), database_, status_, *sessions_);
+  status_.start(p);
 }
 
 void database_port::stop() {

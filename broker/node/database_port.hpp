@@ -18,6 +18,8 @@
 #include "broker/config/config.hpp"
 #include "broker/modes/postgresql/admin/shared_items.hpp"
 #include "broker/modes/postgresql/admin/status.hpp"
+#include "broker/modes/postgresql/admin/stored_figures.hpp"
+#include "broker/modes/postgresql/admin/stored_state.hpp"
 #include "broker/modes/postgresql/client/database.hpp"
 #include "broker/modes/postgresql/spool/takeover.hpp"
 #include "broker/node/identity/catalog_service.hpp"
@@ -53,7 +55,8 @@ class database_port {
   // What the database adds to the metrics of the cluster. Any thread.
   std::string cluster_metrics(const operate::cluster_facts& c);
   database_status& status() { return status_; }
-  void provide(const std::shared_ptr<api::provider>& p) { status_.provide(p, *sessions_); }
+  // Adds what the database knows to the provider, which has its other parts.
+  void provide(api::provider& p);
   postgresql::database& database() { return database_; }
   // Expels this node, so that the others take over at once.
   void stop();
@@ -81,6 +84,8 @@ class database_port {
   std::unique_ptr<inbox::service> sessions_;
   std::shared_ptr<spool::database_spool> spool_;
   std::unique_ptr<spool::takeover> takeover_;
+  std::optional<stored_figures> figures_;
+  std::optional<stored_state> state_;
   std::atomic<bool> asks_gossip_{false};
   std::mutex lost_mutex_;
   lost_nodes lost_;

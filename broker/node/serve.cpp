@@ -19,7 +19,6 @@
 #include "base/log.hpp"
 #include "base/log_writer.hpp"
 #include "base/version.hpp"
-#include "base/wall_clock.hpp"
 #include "broker/api/cluster_watches.hpp"
 #include "broker/api/console.hpp"
 #include "broker/api/http/server.hpp"
@@ -35,17 +34,16 @@
 #include "broker/modes/disk/store/disk_store.hpp"
 #include "broker/node/backends/backend.hpp"
 #include "broker/node/backends/catalog_rules.hpp"
+#include "broker/node/backends/running_rules.hpp"
 #include "broker/node/certificate_metrics.hpp"
 #include "broker/node/command_port.hpp"
 #include "broker/node/config_log.hpp"
-#include "broker/node/control.hpp"
 #include "broker/node/database_port.hpp"
 #include "broker/node/drain.hpp"
 #include "broker/node/guard_hooks.hpp"
 #include "broker/node/identity/catalog_service.hpp"
 #include "broker/node/inbound_commands.hpp"
 #include "broker/node/last_wills.hpp"
-#include "broker/node/manage.hpp"
 #include "broker/node/node.hpp"
 #include "broker/node/observation.hpp"
 #include "broker/node/options.hpp"
@@ -55,6 +53,7 @@
 #include "broker/node/process/service_manager.hpp"
 #include "broker/node/process/signals.hpp"
 #include "broker/node/process/tls_digests.hpp"
+#include "broker/node/providers/node_provider.hpp"
 #include "broker/node/store_metrics.hpp"
 #include "broker/node/write_buffers.hpp"
 #include "broker/operate/metrics/amqp_dead_letters.hpp"
@@ -64,7 +63,6 @@
 #include "broker/operate/metrics/metrics.hpp"
 #include "broker/operate/metrics/upkeep.hpp"
 #include "broker/product/openapi.hpp"
-#include "broker/routing/inbox_gate.hpp"
 #include "storage/batch_interval.hpp"
 #include "storage/copy_database.hpp"
 #include "storage/volume.hpp"
@@ -86,14 +84,15 @@ void reload_product_keys(node& n, const config& c, operate::reload_outcome& told
 }
 
 // A running node, whose parts are stopped in the order that loses nothing.
-class service {
+class service final : public node_provider {
  public:
   explicit service(const loaded_config& loaded)
-      : started_(loaded),
+      : node_provider(node_, loaded.values.node().name()),
+        started_(loaded),
         config_(loaded.values),
         node_(to_node_config(config_,
                              [this](const proto::ApiCall& c, const api_answered& done) {
-                               routes_.dispatch(api::to_request(c), [done](const api::response& r) {
+                               routes_.serve(api::to_request(c), [done](const api::response& r) {
                                  done(api::to_answer(r));
                                });
                              })),
@@ -103,32 +102,34 @@ class service {
 
   absl::Status start();
   // Reads the configuration again and answers who asked for it; on the main thread.
-  void reload();
+  void reload_now();
   void empty_if_asked();
   void follow_memory_limit() { fit_write_buffers(node_.guard()); }
   void stop();
   int exit_code() const { return node_.must_start_again() ? 1 : 0; }
 
+  std::shared_ptr<const loaded_config> configuration() const override { return in_force_.load(); }
+  api::Node status() const override;
+  std::string metrics(const std::vector<rules::rule_status>& of_rules,
+                      const std::optional<operate::cluster_facts>& of_cluster) const override;
+  std::vector<std::string> not_ready() const override;
+  api::task<operate::reload_outcome> reload() override;
+  bool empty_node() override;
+  void drain() override;
+
  private:
-  std::shared_ptr<api::provider> provide();
-  api::node_facts facts(const std::vector<const metrics::counters*>& counters);
-  uint64_t offline_sessions();  // with PostgreSQL, of the whole cluster
-  std::vector<std::string> not_ready();
   absl::Status open_store();
   absl::Status start_http();
-  absl::Status start_health(std::shared_ptr<const api::provider> known);
-  absl::Status start_product(const std::shared_ptr<const api::provider>& known,
-                             const api::catalog_ptr& calls);
+  absl::Status start_health();
+  absl::Status start_product();
   using reload_answer = std::function<void(operate::reload_outcome)>;
-  void ask_reload(reload_answer done);
   std::vector<reload_answer> take_waiting();
   void reload_certificates(operate::reload_outcome& told);
   std::vector<std::string> put_in_force(const config& wanted, const operate::changes& changed);
 
-  const std::chrono::steady_clock::time_point began_ = std::chrono::steady_clock::now();
   const loaded_config& started_;
   const config& config_;  // that it was started with
-  node node_;
+  mutable node node_;     // its accessors are not const
   catalog_service catalog_;
   std::unique_ptr<database_port> database_;  // null unless store.sessions is postgresql
   observation observation_;
@@ -142,6 +143,7 @@ class service {
   } waiting_;  // for a reload
   std::optional<backend> backend_;
   std::optional<catalog_rules> rules_;
+  std::optional<running_rules> running_rules_;
   api::router routes_;
   std::unique_ptr<api::http_server> http_;
   std::unique_ptr<api::http_server> health_;   // null without http.health_address
@@ -235,24 +237,25 @@ absl::Status service::open_store() {
 absl::Status service::start_http() {
   in_force_.store(std::make_shared<const loaded_config>(reloader_.now()));
   certificates_.configure(config_);
-  const auto known = provide();
-  known->changes->open(config_.node().data_dir() + "/audit", config_.node().name());
-  if (database_) database_->provide(known);
-  const auto calls = catalog_.calls();
-  known->recorder = observation_.history();
-  rules_->provide(*known, *calls);
-  routes_ = api::make_routes(known, calls);  // other nodes ask, too
-  api::watch_other_nodes(known, routes_, calls);
-  catalog_.share(known);
-  api::keep_history(known);
-  api::keep_rates(known);
-  api::watch_backlogs(known);
+  connect_core();
+  catalog = &catalog_;
+  rules = &running_rules_.emplace(*backend_, *rules_, *this);
+  queue = backend_->embedded_queue();
+  recorder = observation_.history();
+  changes.open(config_.node().data_dir() + "/audit", config_.node().name());
+  if (database_) database_->provide(*this);
+  routes_ = api::make_routes(*this);  // other nodes ask, too
+  api::watch_other_nodes(*this, routes_);
+  catalog_.share(*this);
+  api::start(api::keep_history(*this));
+  api::start(api::keep_rates(*this));
+  api::start(api::watch_backlogs(*this));
   if (config_.product().has_address())
-    if (auto s = start_product(known, calls); !s.ok()) return s;
+    if (auto s = start_product(); !s.ok()) return s;
   const auto& h = config_.http();
   if (!h.enabled()) return absl::OkStatus();
   api::router with_console = routes_;
-  api::add_console(with_console, known);
+  api::add_console(with_console, *this);
   auto server = api::http_server::start(h, std::move(with_console));
   if (!server.ok())
     return absl::Status(server.status().code(),
@@ -260,16 +263,16 @@ absl::Status service::start_http() {
   http_ = std::move(*server);
   certificates_.watch("http", http_->certificates());
   log::info("http_listening", {{"address", http_->address()}});
-  return h.has_health_address() ? start_health(known) : absl::OkStatus();
+  return h.has_health_address() ? start_health() : absl::OkStatus();
 }
 
 // For probes and Prometheus: without TLS and keys.
-absl::Status service::start_health(std::shared_ptr<const api::provider> known) {
+absl::Status service::start_health() {
   proto::Http options = config_.http();
   options.set_address(options.health_address());
   options.clear_tls();
   api::router routes;
-  api::add_health(routes, std::move(known));
+  api::add_health(routes, *this);
   auto server = api::http_server::start(options, std::move(routes));
   if (!server.ok())
     return absl::Status(server.status().code(),
@@ -280,20 +283,10 @@ absl::Status service::start_health(std::shared_ptr<const api::provider> known) {
 }
 
 // For backends of the replaced product.
-absl::Status service::start_product(const std::shared_ptr<const api::provider>& known,
-                                    const api::catalog_ptr& calls) {
-  auto server = api::http_server::start(
-      product::to_http(config_),
-      product::make_openapi(
-          {.ask = [this](api::request r,
-                         api::respond done) { routes_.dispatch(std::move(r), std::move(done)); },
-           .configured = [known] { return known->configuration()->values.product(); },
-           .keys = [this] { return node_.shared_settings()->product; },
-           .now_ms = known->now_ms,
-           .new_id = known->new_message_id,
-           .has_history = known->recorder != nullptr,
-           .catalog_calls = calls}),
-      product::in_form_of_the_product);
+absl::Status service::start_product() {
+  auto server =
+      api::http_server::start(product::to_http(config_), product::make_openapi(*this, routes_),
+                              product::in_form_of_the_product);
   if (!server.ok())
     return absl::Status(server.status().code(),
                         "product.address: " + std::string(server.status().message()));
@@ -303,7 +296,7 @@ absl::Status service::start_product(const std::shared_ptr<const api::provider>& 
   return absl::OkStatus();
 }
 
-std::vector<std::string> service::not_ready() {
+std::vector<std::string> service::not_ready() const {
   if (phase_ > phase::ready) return {"draining"};
   if (database_)
     if (auto reasons = database_->not_ready(); !reasons.empty()) return reasons;
@@ -313,95 +306,59 @@ std::vector<std::string> service::not_ready() {
   return {};
 }
 
-uint64_t service::offline_sessions() {
-  const node_context& n = node_.context();
-  return n.inboxes ? n.inboxes->offline_sessions.load() : n.offline_sessions.load();
+api::Node service::status() const {
+  api::Node n = node_provider::status();
+  n.set_configuration_refused(refused_);
+  n.set_login_service_fails(catalog::service_fails());
+  return n;
 }
 
-api::node_facts service::facts(const std::vector<const metrics::counters*>& counters) {
-  using metrics::total;
-  const metrics::counters& stored = node_.database_counts();
-  api::node_facts f;
-  f.name = config_.node().name();
-  f.uptime_s = std::chrono::duration<double>(std::chrono::steady_clock::now() - began_).count();
-  f.connections = total(counters, &metrics::counters::connections);
-  f.sessions = total(counters, &metrics::counters::sessions) + stored.sessions.value();
-  f.subscriptions =
-      total(counters, &metrics::counters::subscriptions) + stored.subscriptions.value();
-  f.retained_messages = total(counters, &metrics::counters::retained_messages);
-  f.offline_sessions = offline_sessions();
-  f.offline_sessions_max = node_.shared_settings()->limits.offline_sessions_max();
-  f.reactors = static_cast<uint32_t>(counters.size());
-  if (const auto roles = node_.shared_settings()->roles)
-    f.roles = roles->enforced() ? "enforced" : "tried";
-  f.store_refuses = node_.context().disk && node_.context().disk->count().refuses;
-  f.configuration_refused = refused_;
-  f.login_service_fails = catalog::service_fails();
-  return f;
+std::string service::metrics(const std::vector<rules::rule_status>& of_rules,
+                             const std::optional<operate::cluster_facts>& of_cluster) const {
+  const session_count offline = offline_sessions();
+  std::string text =
+      metrics::render(reactor_counters_, of_rules, metrics::read_process(),
+                      &node_.database_counts()) +
+      render_guard(node_.guard()) + render_identities() + observation_.metrics() +
+      metrics::render_listeners(node_.listeners().numbers()) + metrics::render_amqp_dead_letters() +
+      metrics::render_amqp_repeated_returns() +
+      metrics::render_upkeep({.configuration_refused = refused_,
+                              .login_service_fails = catalog::service_fails(),
+                              .connection_limit = connection_limit(node_.shared_settings()->limits),
+                              .offline_sessions = offline.count,
+                              .offline_sessions_max = offline.most,
+                              .data_dir = config_.node().data_dir()});
+  if (const auto meters = node_.shared_settings()->topics.meters) text += metrics::render(*meters);
+  if (const auto& disk = node_.context().disk) text += render_store(*disk);
+  if (database_) text += database_->status().metrics();
+  if (of_cluster) text += render_cluster(*of_cluster);
+  if (of_cluster && database_) text += database_->cluster_metrics(*of_cluster);
+  return text + commands_.metrics() + certificates_.render(node_.listeners());
 }
 
-std::shared_ptr<api::provider> service::provide() {
-  auto p = std::make_shared<api::provider>();
-  p->faults = [this] { return stalled_reactors(node_.context().watches, monotonic_ms()); };
-  p->not_ready = [this] { return not_ready(); };
-  std::vector<const metrics::counters*> counters;
-  for (auto* r : node_.reactors()) counters.push_back(&r->count());
-  p->node = [this, counters] { return facts(counters); };
-  provide_rules(*p, *backend_);
-  p->metrics = [this, counters](const std::vector<rules::rule_status>& statuses,
-                                const std::optional<operate::cluster_facts>& cluster) {
-    std::string text =
-        metrics::render(counters, statuses, metrics::read_process(), &node_.database_counts()) +
-        render_guard(node_.guard()) + render_identities() + observation_.metrics() +
-        metrics::render_listeners(node_.listeners().numbers()) +
-        metrics::render_amqp_dead_letters() + metrics::render_amqp_repeated_returns() +
-        metrics::render_upkeep(
-            {.configuration_refused = refused_,
-             .login_service_fails = catalog::service_fails(),
-             .connection_limit = connection_limit(node_.shared_settings()->limits),
-             .offline_sessions = offline_sessions(),
-             .offline_sessions_max = node_.shared_settings()->limits.offline_sessions_max(),
-             .data_dir = config_.node().data_dir()});
-    if (const auto meters = node_.shared_settings()->topics.meters)
-      text += metrics::render(*meters);
-    if (const auto& disk = node_.context().disk) text += render_store(*disk);
-    if (database_) text += database_->status().metrics();
-    if (cluster) text += render_cluster(*cluster);
-    if (cluster && database_) text += database_->cluster_metrics(*cluster);
-    return text + commands_.metrics() + certificates_.render(node_.listeners());
-  };
-  p->queue = backend_->embedded_queue();
-  p->commands = node_.context().commands;
-  p->bans = &node_.guard().ban_list;
-  p->load = &node_.guard().load;
-  p->reload = [this](reload_answer done) { ask_reload(std::move(done)); };
-  p->drain = [this] {
-    phase_ = phase::stopping;
-    ::kill(::getpid(), SIGTERM);
-  };
-  p->empty_node = [this] {
-    phase now = phase::ready;
-    if (phase_.compare_exchange_strong(now, phase::emptying))
-      on_main_thread([this] { empty_if_asked(); });
-    return now == phase::empty;
-  };
-  p->configuration = [this] { return in_force_.load(); };
-  provide_facts(*p, node_);
-  provide_control(*p, node_);
-  p->now_ms = wall_clock_ms;
-  return p;
+void service::drain() {
+  phase_ = phase::stopping;
+  ::kill(::getpid(), SIGTERM);
+}
+
+bool service::empty_node() {
+  phase now = phase::ready;
+  if (phase_.compare_exchange_strong(now, phase::emptying))
+    on_main_thread([this] { empty_if_asked(); });
+  return now == phase::empty;
 }
 
 // -- reload -------------------------------------------------------------------
 
 // The main thread does it, one after the other, as if SIGHUP had come: reading files and opening
 // sockets holds up nobody there.
-void service::ask_reload(reload_answer done) {
-  {
-    const std::lock_guard lock(waiting_.mutex);
-    waiting_.answers.push_back(std::move(done));
-  }
-  ::kill(::getpid(), SIGHUP);
+api::task<operate::reload_outcome> service::reload() {
+  co_return co_await api::callback<operate::reload_outcome>([this](auto& done) {
+    std::unique_lock lock(waiting_.mutex);
+    waiting_.answers.push_back(done);
+    lock.unlock();
+    ::kill(::getpid(), SIGHUP);
+  });
 }
 
 std::vector<service::reload_answer> service::take_waiting() {
@@ -409,7 +366,7 @@ std::vector<service::reload_answer> service::take_waiting() {
   return std::exchange(waiting_.answers, {});
 }
 
-void service::reload() {
+void service::reload_now() {
   const auto asked = take_waiting();
   auto outcome = reloader_.run([this](const config& wanted, const operate::changes& changed) {
     return put_in_force(wanted, changed);
@@ -476,7 +433,7 @@ std::vector<std::string> service::put_in_force(const config& wanted,
 void service::empty_if_asked() {
   if (phase_ != phase::emptying) return;
   backend_->end_commands(std::chrono::steady_clock::now() + rules_stop_max);
-  empty_node(node_, must_stop);
+  dunlin::empty_node(node_, must_stop);
   if (!must_stop()) phase_ = phase::empty;
 }
 
@@ -488,7 +445,7 @@ void service::stop() {
   const auto until = now + at_most;
   // First, while the clients are still here: what a rule takes later would reach nobody.
   backend_->end_commands(std::min(until, now + rules_stop_max));
-  drain(node_, at_most);
+  dunlin::drain(node_, at_most);
   commands_.drain();
   // A node of a cluster may be removed with its disk.
   if (node_.others()) backend_->empty_spools(until);
@@ -524,7 +481,7 @@ int serve(const loaded_config& loaded) {
   }
   tell_service_manager("READY=1");
   int got = 0;
-  while ((got = next_signal(file, [s] { s->follow_memory_limit(); })) == SIGHUP) s->reload();
+  while ((got = next_signal(file, [s] { s->follow_memory_limit(); })) == SIGHUP) s->reload_now();
   log::info("stopping", {{"signal", ::strsignal(got)}});
   tell_service_manager("STOPPING=1");
   s->stop();

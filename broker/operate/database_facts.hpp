@@ -21,19 +21,6 @@ struct database_totals {
   uint64_t delayed_messages = 0, delayed_bytes = 0;
 };
 
-struct database_facts {
-  bool lease = false;
-  std::string error = {};  // why calls fail; empty: they succeed
-  double heartbeat_ms = 0;
-  std::optional<uint64_t> heartbeat_age_ms = {};  // none before the first lease
-  std::optional<bool> synchronous_standby = {};
-  uint64_t oldest_snapshot_s = 0, oldest_snapshot_transactions = 0;
-  uint64_t queued_bytes = 0, bytes_max = 0;
-  database_totals totals = {};
-  std::vector<std::string> unsafe_settings = {};
-  std::vector<std::pair<std::string, std::string>> failed_sessions = {};  // name and error
-};
-
 // Messages that the database has dropped for one reason.
 struct stored_drops {
   // For the one event that stands for all of them.

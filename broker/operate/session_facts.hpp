@@ -3,7 +3,6 @@
 
 #include <cstdint>
 #include <string>
-#include <vector>
 
 namespace dunlin::operate {
 
@@ -19,20 +18,6 @@ struct backlog_facts {
   uint64_t queue = 0;     // 0: the session is not stored
   uint64_t sequence = 0;  // of the next message to be sent
   uint64_t messages = 0;  // the part of queued_messages that is in the storage
-};
-
-struct pending_message {
-  std::string topic = {};
-  std::string id = {};  // empty: none
-  uint64_t payload_bytes = 0;
-  int64_t published_ms = 0, expires_ms = 0;  // since the epoch; 0: unknown, never
-  uint8_t qos = 0;
-  bool in_flight = false;
-};
-// The first messages of a session's queue.
-struct queue_front {
-  std::vector<pending_message> messages = {};
-  uint64_t sequence = 0;  // of the next message to be sent; 0 if the session is not in memory
 };
 
 struct session_facts {

@@ -192,4 +192,9 @@ class shard : public pinned<shard_actor::base> {
   net::member_timer<&shard::look_at_busy_members> busy_timer_{*this};
 };
 
+// The shard that runs on this reactor, for use on that reactor's thread.
+inline shard& shard_on(const node_topology& n, size_t reactor) {
+  return *static_cast<shard*>(caf::actor_cast<caf::abstract_actor*>(n.shards[reactor]));
+}
+
 }  // namespace dunlin

@@ -2,7 +2,7 @@
 #include <string>
 
 #include "broker/operate/lag.hpp"
-#include "broker/session/observe/client_list.hpp"
+#include "broker/session/control/client_list.hpp"
 #include "tests/sim/sim_test.hpp"
 
 namespace dunlin::sim {
@@ -22,8 +22,8 @@ class ClientEventsSim : public SimTest {
   }
   uint64_t dropped(const std::string& id) {
     uint64_t n = ~0ull;
-    list_clients(world_->dir(), {.prefix = id},
-                 [&](const operate::client_page& p) { n = p.items.at(0).drops.count; });
+    api::start(list_clients(world_->dir(), {.prefix = id}),
+               [&](const auto& page) { n = page->items.at(0).drops.count; });
     world_->run();
     return n;
   }

@@ -3,7 +3,7 @@
 #include <string>
 #include <vector>
 
-#include "broker/session/observe/client_list.hpp"
+#include "broker/session/control/client_list.hpp"
 #include "tests/fakes/random.hpp"
 #include "tests/sim/stored_fixture.hpp"
 
@@ -41,8 +41,8 @@ class LongQueueSim : public StoredSim {
   }
   uint64_t listed_messages() {
     uint64_t n = ~0ull;
-    list_clients(world_->dir(), {.prefix = "s"},
-                 [&](const operate::client_page& p) { n = p.items.at(0).queued_messages; });
+    api::start(list_clients(world_->dir(), {.prefix = "s"}),
+               [&](const auto& page) { n = page->items.at(0).queued_messages; });
     world_->run();
     return n;
   }

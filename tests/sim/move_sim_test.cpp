@@ -6,7 +6,7 @@
 #include <chrono>
 #include <thread>
 
-#include "broker/session/observe/client_list.hpp"
+#include "broker/session/control/end_session.hpp"
 #include "tests/sim/cluster_fixture.hpp"
 
 namespace dunlin::sim {
@@ -107,7 +107,7 @@ TEST_F(MoveSim, MessagesOfASharedSubscriptionSurviveTheEndOfASessionThatMoves) {
     n.set_step(1);
     n.begin_connect(1, s, persistent());
     for (int i = 0; i < 30; ++i) {
-      if (i == end) end_client_session(n[1].dir(), "s");
+      if (i == end) api::start(end_client_session(n[1].dir(), "s"));
       p.publish("t", std::to_string(i), 1);
       n.advance(1);
     }

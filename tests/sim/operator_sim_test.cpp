@@ -2,8 +2,9 @@
 #include <set>
 #include <string>
 
-#include "broker/routing/retained/list.hpp"
-#include "broker/session/observe/client_list.hpp"
+#include "broker/node/providers/local_topics.hpp"
+#include "broker/session/control/client_list.hpp"
+#include "broker/session/control/end_session.hpp"
 #include "tests/sim/sim_test.hpp"
 
 namespace dunlin::sim {
@@ -11,12 +12,15 @@ namespace {
 
 class OperatorSim : public SimTest {
  protected:
-  operate::client_page list(operate::client_query what) {
-    operate::client_page got;
-    list_clients(world_->dir(), std::move(what),
-                 [&](operate::client_page p) { got = std::move(p); });
+  template <class T>
+  T value_of(api::task<T> t) {
+    std::optional<T> got;
+    api::start(std::move(t), [&](api::result<T> r) { got = std::move(r).value(); });
     world_->run();
-    return got;
+    return std::move(got).value();
+  }
+  operate::client_page list(operate::client_query what) {
+    return value_of(list_clients(world_->dir(), std::move(what)));
   }
   // The client IDs of one page, in alphabetical order.
   std::string names(operate::client_query what) {
@@ -25,27 +29,20 @@ class OperatorSim : public SimTest {
     return join(all);
   }
   std::string connected(const std::string& user) {
-    std::set<std::string> all;
-    list_connected_clients(world_->dir(), {"nobody", user}, 100,
-                           [&](const auto& ids) { all.insert(ids[1].begin(), ids[1].end()); });
-    world_->run();
-    return join(all);
+    const auto ids = value_of(list_connected_clients(world_->dir(), {"nobody", user}, 100));
+    return join(std::set(ids[1].begin(), ids[1].end()));
   }
-  operate::retained_page retained(operate::retained_query what) {
-    operate::retained_page got;
-    list_retained(world_->dir(), std::move(what),
-                  [&](operate::retained_page p) { got = std::move(p); });
-    world_->run();
-    return got;
+  api::RetainedMessages retained(api::retained_query what) {
+    return value_of(list_retained(world_->dir(), std::move(what)));
   }
   static std::string join(const auto& all) {
     std::string out;
     for (const auto& one : all) out += (out.empty() ? "" : " ") + one;
     return out;
   }
-  static std::string topics(const operate::retained_page& p) {
+  static std::string topics(const api::RetainedMessages& p) {
     std::vector<std::string> all;
-    for (const auto& m : p.items) all.push_back(m.topic);
+    for (const auto& m : p.messages()) all.push_back(m.topic());
     return join(all);
   }
 };
@@ -122,10 +119,8 @@ TEST_F(OperatorSim, TheIndexByUserFollowsTheSessions) {
   EXPECT_EQ(connected("bob"), "watch");
 
   std::string ended;
-  for (const char* id : {"phone", "watch"}) {
-    end_user_session(w.dir(), id, "ann", [&](bool is) { ended += is ? id : ""; });
-    w.run();
-  }
+  for (const char* id : {"phone", "watch"})
+    if (value_of(end_session_of_user(w.dir(), id, "ann"))) ended += id;
   EXPECT_EQ(ended, "phone");
   EXPECT_EQ(names({.user = "ann"}), "car");
   EXPECT_EQ(names({.user = "bob"}), "watch");
@@ -135,11 +130,7 @@ TEST_F(OperatorSim, TheNodesOwnSearchForAUserBuildsNoIndex) {
   world& w = start({}, 2);
   ready("phone", {.user_name = "ann"});
   ready("watch", {.user_name = "bob"}, v5, 1);
-  size_t found = 0;
-  list_clients_without_indexing(w.dir(), {.user = "ann"},
-                                [&](const operate::client_page& p) { found = p.items.size(); });
-  w.run();
-  EXPECT_EQ(found, 1u);
+  EXPECT_EQ(value_of(list_clients_without_indexing(w.dir(), {.user = "ann"})).items.size(), 1u);
   EXPECT_EQ(w.dir().user_index_state.load(), node_context::index_state::absent);
 }
 
@@ -149,7 +140,8 @@ TEST_F(OperatorSim, RequestsDuringTheBuildOfTheIndexAreAllAnswered) {
   ready("watch", {.user_name = "ann"}, v5, 1);
   size_t found = 0;
   for (int i = 0; i < 5; ++i)
-    list_connected_clients(w.dir(), {"ann"}, 100, [&](const auto& ids) { found += ids[0].size(); });
+    api::start(list_connected_clients(w.dir(), {"ann"}, 100),
+               [&](const auto& ids) { found += ids->front().size(); });
   EXPECT_EQ(w.dir().user_index_state.load(), node_context::index_state::building);
   w.run();
   EXPECT_EQ(found, 10u);
@@ -180,7 +172,7 @@ TEST_F(OperatorSim, AnEndedSessionIsGoneWithItsQueueAndItsWillIsPublished) {
                               .topic = "will", .payload = "gone", .delay_interval_s = 600}});
   subscribe(c, "t", 1);
   const auto end = [&w] {
-    end_client_session(w.dir(), "c");
+    api::start(end_client_session(w.dir(), "c"));
     w.run();
   };
   end();
@@ -208,16 +200,17 @@ TEST_F(OperatorSim, RetainedMessagesAreListedByTopicOverAllShardsAndDeleted) {
   w.run();
   const auto first = retained({.most = 2});
   EXPECT_EQ(topics(first), "a/1 a/2");
-  EXPECT_EQ(first.items[0].bytes, 5u);
-  ASSERT_TRUE(first.next);
-  const auto rest = retained({.from = *first.next, .most = 10});
+  EXPECT_EQ(first.messages(0).bytes(), 5);
+  ASSERT_NE(first.next(), "");
+  const auto rest = retained({.from = first.next(), .most = 10});
   EXPECT_EQ(topics(rest), "b/2/x c/3 d");
-  EXPECT_FALSE(rest.next);
+  EXPECT_EQ(rest.next(), "");
 
   client& s = ready("s");
   subscribe(s, "a/2", 0);
   s.take();
-  delete_retained(w.dir(), retained({.filter = "a/#"}), [] {});
+  EXPECT_EQ(topics(retained({.filter = "a/#"})), "a/1 a/2");
+  api::start(delete_retained(w.dir(), {"a/1", "a/2"}));
   w.run();
   EXPECT_EQ(s.take(), "a/2= q0") << "subscribers learn of it";
   EXPECT_EQ(topics(retained({})), "b/2/x c/3 d");

@@ -51,6 +51,7 @@ GROUPS = {
         "//broker/modes/postgresql/spool",
         "//broker/modes/postgresql/commands",
         "//broker/modes/postgresql/admin",
+        "//broker/session/control",
         "//broker/session/dry_run",
         "//broker/node",
     ], _SMALL),

@@ -71,8 +71,9 @@ route& router::add(std::string method, const std::string& pattern, right needs, 
 
 route& router::add(std::string method, const std::string& pattern, right needs,
                    std::function<task<response>(request)> run) {
-  return add(std::move(method), pattern, needs,
-             handler{[run = std::move(run)](const route&, request r) { return run(std::move(r)); }});
+  return add(
+      std::move(method), pattern, needs,
+      handler{[run = std::move(run)](const route&, request r) { return run(std::move(r)); }});
 }
 
 void router::add_all(router others, const precondition& check) {

@@ -388,7 +388,8 @@ void http_session::dispatch() {
     r.reserve_copies = [this](uint64_t bytes) { return reserve_copies(bytes); };
   }
   const early_response_ptr early = r.early_response;
-  host_->routes().serve(std::move(r), [back](response answered) { back->give(std::move(answered)); });
+  host_->routes().serve(std::move(r),
+                        [back](response answered) { back->give(std::move(answered)); });
   if (early && *early) {
     dispatched_ = std::chrono::steady_clock::now();
     respond_early_ = [early, weak = std::weak_ptr(back)] {

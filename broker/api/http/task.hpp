@@ -149,7 +149,8 @@ class [[nodiscard]] fail : public std::suspend_always {
 
 template <class T, class Done>
 task<> await_and_call(task<T> t, Done done) {
-  done(co_await attempt(std::move(t)));
+  result<T> outcome = co_await attempt(std::move(t));  // destroys the task before `done` runs
+  done(std::move(outcome));
 }
 
 // Runs the task until it first waits. `done` gets its result<T>, on any thread. If something that

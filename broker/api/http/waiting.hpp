@@ -116,6 +116,13 @@ task<T> with_timeout(timers& clock, std::chrono::milliseconds most, task<T> t,
   co_return **std::move(first);
 }
 
+// Gives a default value instead of failing.
+template <class T>
+task<T> or_empty(task<T> t) {
+  result<T> outcome = co_await attempt(std::move(t));
+  co_return outcome ? *std::move(outcome) : T();
+}
+
 // Runs the tasks side by side, and gives their values in the same order. If some fail, it fails as
 // the first of them has, but only when all have ended. So they may refer to the caller's variables.
 template <class T>

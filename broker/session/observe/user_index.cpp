@@ -7,7 +7,6 @@
 #include <memory>
 #include <mutex>
 
-#include "broker/session/observe/client_list.hpp"
 #include "broker/session/ownership/registry.hpp"
 
 namespace dunlin {

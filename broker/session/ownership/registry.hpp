@@ -101,4 +101,9 @@ class registry : public pinned<registry_actor::base> {
   } goodbyes_ = {};
 };
 
+// The registry that runs on this reactor, for use on that reactor's thread.
+inline registry& registry_on(const node_context& n, size_t reactor) {
+  return *static_cast<registry*>(caf::actor_cast<caf::abstract_actor*>(n.registries[reactor]));
+}
+
 }  // namespace dunlin

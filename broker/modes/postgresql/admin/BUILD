@@ -19,6 +19,7 @@ dunlin_library(
         "//broker/operate/metrics",
         "//broker/routing",
         "//broker/session",
+        "//broker/session/control",
         "//proto:api",
     ],
 )

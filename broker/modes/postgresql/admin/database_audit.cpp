@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/log.hpp"
+#include "broker/api/http/proto_json.hpp"
 
 namespace dunlin {
 
@@ -59,21 +60,24 @@ void database_audit::await_written() {
                  [this] { return waiting_.empty() || (has_failed_ && !is_writing_); });
 }
 
-void database_audit::read(const api::audit_query& what,
-                          const std::function<void(const absl::StatusOr<api::Audit>&)>& done) {
+api::task<api::Audit> database_audit::read(api::audit_query what) {
   using postgresql::bytea;
-  queries_.execute(
-      "read_audit",
-      postgresql::parameters(bytea{what.kind}, bytea{what.contains}, bytea{what.before},
-                             static_cast<int32_t>(what.most), what.ignores_case),
-      [done](const absl::StatusOr<postgresql::rows>& found) {
-        if (!found.ok()) return done(found.status());
-        api::Audit all;
-        for (const postgresql::row r : *found)
-          if (api::AuditEntry e; e.ParseFromString(std::string(r[0].bytes())))
-            *all.add_changes() = std::move(e);
-        done(all);
-      });
+  const auto found = co_await api::callback<absl::StatusOr<postgresql::rows>>([&](auto& done) {
+    queries_.execute(
+        "read_audit",
+        postgresql::parameters(bytea{what.kind}, bytea{what.contains}, bytea{what.before},
+                               static_cast<int32_t>(what.most), what.ignores_case),
+        done);
+  });
+  api::Audit all;
+  if (!found.ok()) {
+    all.set_database_error(api::clean(std::string(found.status().message())));
+    co_return all;
+  }
+  for (const postgresql::row r : *found)
+    if (api::AuditEntry e; e.ParseFromString(std::string(r[0].bytes())))
+      *all.add_changes() = std::move(e);
+  co_return all;
 }
 
 }  // namespace dunlin

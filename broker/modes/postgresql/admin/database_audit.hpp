@@ -4,7 +4,6 @@
 
 #include <condition_variable>
 #include <deque>
-#include <functional>
 #include <map>
 #include <mutex>
 #include <string>
@@ -27,8 +26,7 @@ class database_audit {
   void write();
   // Returns when nothing is waiting, a write has failed, or after two seconds.
   void await_written();
-  void read(const api::audit_query& what,
-            const std::function<void(const absl::StatusOr<api::Audit>&)>& done);
+  api::task<api::Audit> read(api::audit_query what);  // as database_provider::audit()
 
  private:
   void written(size_t count, bool has_trimmed, bool ok);

@@ -9,7 +9,6 @@
 
 #include "broker/modes/postgresql/inbox/store/pack.hpp"
 #include "broker/modes/postgresql/inbox/store/postgresql_store.hpp"
-#include "broker/session/observe/queue_front.hpp"
 
 namespace dunlin {
 namespace {
@@ -161,8 +160,8 @@ void database_queries::find_all(const char* function, postgresql::parameters p,
   submit({std::move(run), std::move(done)});
 }
 
-void database_queries::read_queue(const std::string& client_id, size_t most,
-                                  operate::queue_front front, reply<operate::queue_front> done) {
+void database_queries::read_queue(const std::string& client_id, size_t most, queue_start front,
+                                  reply<queue_start> done) {
   auto run = [this, id = postgresql::key_of(client_id), most, front = std::move(front),
               done]() mutable {
     const auto chunks =
@@ -172,11 +171,11 @@ void database_queries::read_queue(const std::string& client_id, size_t most,
     for (const postgresql::row r : *chunks) {
       const int64_t first = r[0].int64(), sent = r[1].int64(), end = r[2].int64();
       byte_reader in(r[5].bytes());
-      for (int64_t at = end - r[3].int64(); at < end && front.messages.size() < most; ++at) {
+      for (int64_t at = end - r[3].int64(); at < end && front.size() < most; ++at) {
         core::delivery d = inbox::unpack_delivery(in, 0);
         if (at < first || !d.msg) continue;
         if (!r[4].bytes().empty()) inbox::apply_member(r[4].bytes(), d);
-        front.messages.push_back(describe_pending(*d.msg, d.qos, at < sent, 0));
+        front.add(d, at < sent, 0);
       }
     }
     done(std::move(front));

@@ -17,8 +17,10 @@
 #include <thread>
 #include <vector>
 
+#include "broker/api/provider.hpp"
 #include "broker/modes/postgresql/client/database.hpp"
 #include "broker/operate/database_facts.hpp"
+#include "broker/session/control/queue_front.hpp"
 
 namespace dunlin {
 
@@ -51,8 +53,8 @@ class database_queries {
   void most_dropped(size_t most, reply<stored_clients> done);
 
   // Adds the messages of the client's inbox from `front.sequence` on, up to `most` in all.
-  void read_queue(const std::string& client_id, size_t most, operate::queue_front front,
-                  reply<operate::queue_front> done);
+  void read_queue(const std::string& client_id, size_t most, queue_start front,
+                  reply<queue_start> done);
 
   struct census {
     operate::database_totals totals = {};
@@ -87,6 +89,14 @@ class database_queries {
   bool stopping_ = false;
   std::thread thread_;
 };
+
+// Awaits the query that `begin` starts with its callback, and fails with api::database_error().
+template <class T>
+api::task<T> await_query(std::function<void(const database_queries::reply<T>&)> begin) {
+  absl::StatusOr<T> found = co_await api::callback<absl::StatusOr<T>>(std::move(begin));
+  if (!found.ok()) co_return api::database_error(found.status());
+  co_return *std::move(found);
+}
 
 // The topic filters that match the topic. None if it has too many levels to enumerate them.
 std::optional<std::vector<std::string>> filters_matching(std::string_view topic);

@@ -1,16 +1,14 @@
-// The database as operators see it: the API's view of offline sessions, totals, metrics, and
-// whether a node without a lease is still ready. Thread-safe.
+// The database as operators see it: its state, totals, metrics, and whether
+// a node without a lease is still ready. Thread-safe.
 #pragma once
 
 #include <atomic>
-#include <memory>
 #include <mutex>
 #include <string>
 
 #include "broker/api/provider.hpp"
 #include "broker/modes/postgresql/admin/database_audit.hpp"
 #include "broker/modes/postgresql/admin/queries.hpp"
-#include "broker/modes/postgresql/inbox/coordinator.hpp"
 #include "broker/routing/node_context.hpp"
 
 namespace dunlin {
@@ -22,13 +20,18 @@ class database_status {
                   const proto::Postgresql& c);
   ~database_status() { queries_.stop(); }  // its callbacks use audit_
 
-  // Adds its functions to the provider, which has all others, and starts its timer.
-  void provide(const std::shared_ptr<api::provider>& p, const inbox::service& sessions);
+  // Starts its timer, and copies the audit log from now on.
+  void start(api::provider& p);
+
+  database_queries& queries() { return queries_; }
+  database_audit& audit() { return audit_; }
+  api::Database describe() const;
+
   // This node has no lease, but another one has: clients are better off there.
   bool is_cut_off() const;
   // It has had neither the database nor a majority of the nodes for a minute.
   bool is_isolated() const { return is_isolated_ && !db_.has_lease(); }
-  std::string error() const { return facts().error; }
+  std::string error() const { return describe().error(); }
   std::string metrics() const;  // Prometheus text
   void stop() {
     audit_.await_written();
@@ -36,21 +39,18 @@ class database_status {
   }
 
  private:
-  operate::database_facts facts() const;
-  void list_offline(const operate::client_query& what, const std::string& from,
-                    const database_queries::reply<operate::offline_page>& done);
-  void tick();
+  api::task<> watch(api::provider& p);
   void count();
   void report(const operate::database_totals& t);
-  void ask_for_leases();
+  api::task<> ask_for_leases(api::provider& p);
+  api::task<> ask_for_lease(api::provider& p, std::string node, uint64_t asked_ms);
   void check_isolation(const operate::cluster_facts& c);
-  void disconnect_clients(operate::client_place from);
+  api::task<> disconnect_clients();
 
   node_context& node_;
   metrics::counters& gauges_;
   postgresql::database& db_;
   const uint64_t bytes_max_;
-  std::shared_ptr<const api::cluster_provider> provider_;
   std::atomic<bool> counting_{false}, is_isolated_{false};
   std::atomic<uint64_t> peer_heartbeat_ms_{0};  // the latest that is known, by boot_clock_ms()
   mutable std::mutex mutex_;

@@ -1,10 +1,10 @@
-#include "broker/modes/postgresql/admin/stored_backlogs.hpp"
-
+// The longest queues in the database, for api::backlog_board.
 #include <algorithm>
 #include <utility>
 #include <vector>
 
 #include "broker/core/queue_room.hpp"
+#include "broker/modes/postgresql/admin/stored_state.hpp"
 #include "broker/mqtt/topic.hpp"
 
 namespace dunlin {
@@ -45,23 +45,23 @@ receiver_backlog to_backlog(const postgresql::row& r, const topic_settings& topi
 
 }  // namespace
 
-void find_stored_backlogs(database_queries& queries, const settings& in_force,
-                          const inbox::queue_limits& limits,
-                          const api::node_provider::backlogs_done& done) {
+api::task<std::vector<receiver_backlog>> stored_state::backlogs() {
+  std::vector<receiver_backlog> all;
+  if (status().queued_messages() == 0) co_return all;
+  const settings_ptr in_force = node_.shared_settings();
+  const inbox::queue_limits limits = sessions_.limits(*in_force);
   postgresql::array<postgresql::key> declared;
-  for (const auto& [name, group] : in_force.topics.shared_queues)
+  for (const auto& [name, group] : in_force->topics.shared_queues)
     for (const std::string& filter : group.filters)
       declared.push_back(inbox::group_key(mqtt::shared_filter{name, filter}.text()));
-  queries.execute(
-      "describe_backlogs",
-      postgresql::parameters(declared, static_cast<int64_t>(limits.total_bytes_max),
-                             limits.counts_spools),
-      [topics = in_force.topics, limits, done](const absl::StatusOr<postgresql::rows>& found) {
-        if (!found.ok()) return done(found.status());
-        std::vector<receiver_backlog> all;
-        for (const postgresql::row r : *found) all.push_back(to_backlog(r, topics, limits));
-        done(std::move(all));
-      });
+  const postgresql::rows found = co_await await_query<postgresql::rows>([&](auto& done) {
+    queries_.execute("describe_backlogs",
+                     postgresql::parameters(declared, static_cast<int64_t>(limits.total_bytes_max),
+                                            limits.counts_spools),
+                     done);
+  });
+  for (const postgresql::row r : found) all.push_back(to_backlog(r, in_force->topics, limits));
+  co_return all;
 }
 
 }  // namespace dunlin

@@ -1,16 +1,20 @@
-#include "broker/modes/postgresql/admin/stored_shares.hpp"
-
+// The shared subscriptions in the database, for operators.
 #include <map>
 #include <memory>
 #include <mutex>
 #include <utility>
 #include <vector>
 
+#include "broker/api/share_directory.hpp"
+#include "broker/modes/postgresql/admin/stored_state.hpp"
 #include "broker/modes/postgresql/inbox/store/store.hpp"
 #include "broker/mqtt/topic.hpp"
+#include "broker/routing/inbox_gate.hpp"
 
 namespace dunlin {
 namespace {
+
+using shares_reply = database_queries::reply<api::Shares>;
 
 double figure_in(const postgresql::field& f) { return static_cast<double>(f.int64()); }
 
@@ -54,8 +58,7 @@ api::Shares to_shares(const postgresql::rows& all, size_t most) {
   return page;
 }
 
-void query_shares(database_queries& queries, const api::share_query& q,
-                  const api::shares_reply& done) {
+void query_shares(database_queries& queries, const api::share_query& q, const shares_reply& done) {
   using postgresql::bytea;
   const std::string start = q.name.empty() ? "" : mqtt::shared_filter{q.name, q.filter}.text();
   const std::string after = "$share/" + q.after;
@@ -68,12 +71,14 @@ void query_shares(database_queries& queries, const api::share_query& q,
                   });
 }
 
+}  // namespace
+
 // A first page, as scrapes read it. The queries that come while one runs share the next one.
-class share_overview : public std::enable_shared_from_this<share_overview> {
+class stored_state::share_overview : public std::enable_shared_from_this<share_overview> {
  public:
   share_overview(database_queries& queries, size_t most) : queries_(queries), most_(most) {}
 
-  void read(const api::shares_reply& done) {
+  void read(const shares_reply& done) {
     std::unique_lock lock(mutex_);
     waiting_.push_back(done);
     if (std::exchange(is_running_, true)) return;
@@ -84,13 +89,13 @@ class share_overview : public std::enable_shared_from_this<share_overview> {
  private:
   void run_next() {
     std::unique_lock lock(mutex_);
-    const std::vector<api::shares_reply> all = std::exchange(waiting_, {});
+    const std::vector<shares_reply> all = std::exchange(waiting_, {});
     is_running_ = !all.empty();
     lock.unlock();
     if (all.empty()) return;
     query_shares(queries_, {.most = most_},
                  [me = shared_from_this(), all](const absl::StatusOr<api::Shares>& page) {
-                   for (const api::shares_reply& done : all) done(page);
+                   for (const shares_reply& done : all) done(page);
                    me->run_next();
                  });
   }
@@ -98,27 +103,35 @@ class share_overview : public std::enable_shared_from_this<share_overview> {
   database_queries& queries_;
   const size_t most_;
   std::mutex mutex_;
-  std::vector<api::shares_reply> waiting_;
+  std::vector<shares_reply> waiting_;
   bool is_running_ = false;
 };
 
-}  // namespace
+api::task<api::Shares> stored_state::shares(api::share_query what) {
+  const bool is_overview =
+      what.name.empty() && what.after.empty() && overviews_.contains(what.most);
+  auto page = co_await api::callback<absl::StatusOr<api::Shares>>([&](auto& done) {
+    if (is_overview) return overviews_.at(what.most)->read(done);
+    query_shares(queries_, what, done);
+  });
+  if (page.ok()) co_return *std::move(page);
+  co_return api::error_response(
+      503, "the database is unavailable: " + std::string(page.status().message()), "try again");
+}
 
-void add_stored_shares(api::share_directory& to, database_queries& queries,
-                       postgresql::database& db, const inbox_gate& inboxes) {
-  std::map<size_t, std::shared_ptr<share_overview>> overviews;
+stored_state::overviews stored_state::make_overviews() const {
+  overviews all;
   for (const size_t most : {api::short_share_page, api::share_query{}.most})
-    overviews[most] = std::make_shared<share_overview>(queries, most);
-  to.stored = [&queries, overviews](const api::share_query& q, const api::shares_reply& done) {
-    const bool is_overview = q.name.empty() && q.after.empty() && overviews.contains(q.most);
-    is_overview ? overviews.at(q.most)->read(done) : query_shares(queries, q, done);
-  };
-  to.has_stored_queues = [&inboxes] { return inboxes.routes.load()->has_groups(); };
-  to.release_queue = [&db](const api::Share& s) {
-    const auto id = inbox::group_key(mqtt::shared_filter{s.name(), s.filter()}.text());
-    db.sessions().write("remove_declaration", postgresql::parameters(id),
-                        [](const absl::StatusOr<std::string>&) {});
-  };
+    all[most] = std::make_shared<share_overview>(queries_, most);
+  return all;
+}
+
+bool stored_state::has_share_queues() const { return node_.inboxes->routes.load()->has_groups(); }
+
+void stored_state::release_queue(const api::Share& share) {
+  const auto id = inbox::group_key(mqtt::shared_filter{share.name(), share.filter()}.text());
+  db_.sessions().write("remove_declaration", postgresql::parameters(id),
+                       [](const absl::StatusOr<std::string>&) {});
 }
 
 }  // namespace dunlin

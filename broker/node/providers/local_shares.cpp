@@ -1,13 +1,15 @@
-#include "broker/node/local_shares.hpp"
-
+// The shared subscriptions as this node's shards and sessions know them.
 #include <algorithm>
 #include <map>
 #include <mutex>
+#include <ranges>
 #include <utility>
 #include <vector>
 
 #include "base/completion_guard.hpp"
+#include "broker/api/share_directory.hpp"
 #include "broker/modes/postgresql/inbox/session/session_link.hpp"
+#include "broker/node/providers/local_topics.hpp"
 #include "broker/routing/shard.hpp"
 #include "broker/session/session.hpp"
 #include "broker/session/subscriber/disk_queue.hpp"
@@ -15,17 +17,35 @@
 namespace dunlin {
 namespace {
 
-// First each shard adds its groups, then each of their members what it holds.
-class share_listing : public std::enable_shared_from_this<share_listing> {
+// The page that is being filled. Shards and sessions add to it on their own threads.
+class share_listing {
  public:
-  share_listing(node_context& n, api::share_query q, api::shares_reply done)
-      : node_(n), query_(std::move(q)), done_(std::move(done)) {}
+  share_listing(node_context& n, api::share_query q) : node_(n), query_(std::move(q)) {}
 
-  void ask_shards() {
-    const auto me = shared_from_this();
-    const completion_guard all([me] { me->ask_members(); });
-    for (size_t i = 0; i < node_.shards.size(); ++i)
-      node_.reactors[i]->post([me, i, all] { me->add_groups(i); });
+  api::task<> ask_shard(size_t index) {
+    co_await api::on_reactor(*node_.reactors[index]);
+    add_groups(index);
+  }
+
+  // `all` also ends if a member's session has ended before it could respond.
+  void ask_members(const completion_guard& all) {
+    std::map<session_actor, std::vector<membership>> by_session;
+    for (auto& [place, e] : by_place_)
+      for (auto& [who, m] : std::exchange(e.members, {})) by_session[who].push_back(m);
+    for (auto& [who, groups] : by_session)
+      caf::anon_send(who, session_task{[this, all, groups = std::move(groups)](session& s) {
+                       add_member(s, groups);
+                     }});
+  }
+
+  api::Shares take_page() {
+    api::Shares all;
+    for (auto& [place, e] : by_place_) {
+      api::rank_members(e.figures);
+      all.add_shares()->Swap(&e.figures);
+      if (has_more_) all.set_next(place);
+    }
+    return all;
   }
 
  private:
@@ -71,9 +91,9 @@ class share_listing : public std::enable_shared_from_this<share_listing> {
   }
 
   void add_groups(size_t index) {
-    const auto* s = static_cast<shard*>(caf::actor_cast<caf::abstract_actor*>(node_.shards[index]));
+    const shard& s = shard_on(node_, index);
     const std::lock_guard lock(mutex_);
-    const auto& all = s->groups().by_key();
+    const auto& all = s.groups().by_key();
     for (auto at = all.lower_bound(std::max(start_, query_.after + '\0')); at != all.end(); ++at) {
       group& g = *at->second;
       entry* e = entry_of({g.filter, g.name});
@@ -82,25 +102,13 @@ class share_listing : public std::enable_shared_from_this<share_listing> {
       for (const group::member& m : g.of.members())
         if (m.to) e->members.emplace_back(m.to->who, membership{e, m.options.qos, m.is_withheld});
     }
-    s->queues().for_each([this](const group_queue& q) {
+    s.queues().for_each([this](const group_queue& q) {
       const core::amount length = q.length();
       entry* e = length.messages > 0 ? entry_of(q.name()) : nullptr;
       if (!e) return;
       e->figures.set_queued_messages(static_cast<double>(length.messages));
       e->figures.set_queued_bytes(static_cast<double>(length.bytes));
     });
-  }
-
-  void ask_members() {
-    std::map<session_actor, std::vector<membership>> by_session;
-    for (auto& [place, e] : by_place_)
-      for (auto& [who, m] : std::exchange(e.members, {})) by_session[who].push_back(m);
-    const auto me = shared_from_this();
-    const completion_guard all([me] { me->finish(); });
-    for (auto& [who, groups] : by_session)
-      caf::anon_send(who, session_task{[me, all, groups = std::move(groups)](session& s) {
-                       me->add_member(s, groups);
-                     }});
   }
 
   void add_member(session& s, const std::vector<membership>& groups) {
@@ -151,20 +159,9 @@ class share_listing : public std::enable_shared_from_this<share_listing> {
     if (h.queued > 0) to.set_queued_messages(static_cast<double>(h.queued));
   }
 
-  void finish() {
-    api::Shares all;
-    for (auto& [place, e] : by_place_) {
-      api::rank_members(e.figures);
-      all.add_shares()->Swap(&e.figures);
-      if (has_more_) all.set_next(place);
-    }
-    done_(std::move(all));
-  }
-
   node_context& node_;
   const api::share_query query_;
   const std::string start_ = query_.name.empty() ? "" : query_.name + '/' + query_.filter;
-  const api::shares_reply done_;
   std::mutex mutex_;
   std::map<std::string, entry> by_place_;  // as api::share_place()
   bool has_more_ = false;
@@ -172,13 +169,12 @@ class share_listing : public std::enable_shared_from_this<share_listing> {
 
 }  // namespace
 
-void list_local_shares(node_context& n, const api::share_query& q, const api::shares_reply& done) {
-  std::make_shared<share_listing>(n, q, done)->ask_shards();
-}
-
-void discard_local_queue(node_context& n, const api::Share& s) {
-  const group_name g{core::filter_ptr(s.filter()), core::shared_text(s.name())};
-  caf::anon_send(n.shards[g.home_shard(n)], queue_task{[g](group_queues& q) { q.discard(g); }});
+api::task<api::Shares> list_local_shares(node_context& n, api::share_query what) {
+  share_listing listing(n, std::move(what));
+  co_await api::when_all(std::views::iota(0uz, n.shards.size()),
+                         [&](size_t i) { return listing.ask_shard(i); });
+  co_await api::callback<>([&](auto& done) { listing.ask_members(completion_guard(done)); });
+  co_return listing.take_page();
 }
 
 }  // namespace dunlin

@@ -1,0 +1,44 @@
+#include "broker/modes/postgresql/admin/stored_state.hpp"
+
+#include "broker/routing/inbox_gate.hpp"
+
+namespace dunlin {
+
+api::task<std::optional<operate::stored_client>> stored_state::find_client(std::string id) {
+  co_return co_await await_query<std::optional<operate::stored_client>>(
+      [&](auto& done) { queries_.find(id, done); });
+}
+
+api::task<std::optional<operate::stored_client>> stored_state::find_receiver(std::string name) {
+  co_return co_await await_query<std::optional<operate::stored_client>>(
+      [&](auto& done) { queries_.find_receiver(name, done); });
+}
+
+api::task<std::vector<std::string>> stored_state::sessions_of(std::string user, std::string after,
+                                                              size_t most) {
+  co_return co_await await_query<std::vector<std::string>>(
+      [&](auto& done) { queries_.list_of_user(user, after, most, done); });
+}
+
+api::task<operate::offline_page> stored_state::offline_clients(operate::client_query what,
+                                                               std::string place) {
+  std::vector<std::string> filters;
+  if (!what.topic.empty() && what.topic.find_first_of("+#") == std::string::npos) {
+    if (const std::string_view to = node_context::p2p_target(what.topic); !to.empty()) {
+      const std::optional<operate::stored_client> c = co_await find_client(std::string(to));
+      operate::offline_page page;
+      if (c && c->node.empty() && what.matches(*c) && what.has_part_in(c->client_id))
+        page.items.emplace_back(*c).filters = {{what.topic}};
+      co_return page;
+    }
+    // Routes cover every subscription that queues messages.
+    auto matching = filters_matching(what.topic);
+    filters =
+        matching ? *std::move(matching) : node_.inboxes->routes.load()->candidates(what.topic);
+    if (filters.empty()) co_return {};
+  }
+  co_return co_await await_query<operate::offline_page>(
+      [&](auto& done) { queries_.list(what, std::move(filters), place, done); });
+}
+
+}  // namespace dunlin
