@@ -144,6 +144,10 @@ TEST(Task, AnAttemptStopsAFailure) {
   EXPECT_EQ(events, (journal{"~inner", "outer", "~outer"}));
   EXPECT_EQ(attempted(1).value(), 200);
 }
+TEST(Task, OrEmptyTurnsAFailureIntoTheDefaultValue) {
+  EXPECT_EQ(run_now(or_empty(number(7))).value(), 7);
+  EXPECT_EQ(run_now(or_empty(number(409))).value(), 0);
+}
 
 task<response> response_or_failure(bool fails) {
   if (fails) co_return error_response(404, "no");
