@@ -31,7 +31,7 @@ std::optional<failure> protect_suspension(const request& r, const Authority& ca)
                         "an administrator can resume it with `dunlin ca resume`");
 }
 
-// Against a renewal or a deletion. A CA that is deleted and registered again is no longer suspended.
+// Against a renewal or a deletion: a CA that is deleted and registered again is not suspended.
 std::optional<failure> protect_authority(const request& r, const Authority& ca) {
   if (!by_product_key(r) || !ca.product_key().empty()) return protect_suspension(r, ca);
   return error_response(403, "this CA was not registered through the OpenAPI",

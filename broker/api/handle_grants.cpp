@@ -84,8 +84,8 @@ catalog::Item item_of_grantee(const std::string& name, grantee g) {
   return std::move(*g.user);
 }
 
-// `edit` changes the grants in place, or refuses. The item is written if they differ afterwards. The
-// changes of a name's external grants queue with those of its user.
+// `edit` changes the grants in place, or refuses. The item is written if they differ afterwards.
+// The changes of a name's external grants queue with those of its user.
 task<> change_grants(provider& p, std::string name, bool may_be_external,
                      std::function<std::optional<failure>(catalog::Grants&)> edit) {
   const std::string key = "user/" + name;

@@ -96,7 +96,7 @@ task<RemovedShare> remove_share(provider& p, request r) {
     co_await when_all(std::move(endings));
     share = co_await find_removable(p, what);
   }
-  if (!co_await p.topics->await_disk())
+  if (!co_await or_empty(with_timeout(p, commit_timeout, p.topics->await_disk())))
     co_return error_response(504, "the disk has not confirmed the removal",
                              "the group can return after a crash; see `dunlin status`");
   removed.set_sessions(static_cast<double>(ended.size()));

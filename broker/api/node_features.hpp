@@ -22,8 +22,8 @@ struct node_feature {
 };
 using feature_list = std::vector<node_feature>;
 
-// Fails if a live node lacks a feature (409) or does not respond (503). While the same processes are
-// live, they are asked only once.
+// Fails if a live node lacks a feature (409) or does not respond (503). While the same processes
+// are live, they are asked only once.
 task<> require_of_all_nodes(provider& p, feature_list needed);
 
 // Sets `mark` for each node that lacks a feature of `in_use`, which must not block. As

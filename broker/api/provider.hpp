@@ -50,7 +50,7 @@ class rule_provider;     // rule_provider.hpp
 struct known_features;   // node_features.cpp
 
 inline constexpr std::chrono::seconds control_timeout{2};  // for the reactors of this node
-inline constexpr std::chrono::seconds store_timeout{8};    // includes a sync of the disk
+inline constexpr std::chrono::seconds commit_timeout{8};   // includes a sync of the disk
 
 // The sessions on this node: broker/session/control/local_clients.hpp. With PostgreSQL, a subclass
 // adds what the database has: broker/modes/postgresql/admin/stored_figures.hpp.
@@ -105,7 +105,8 @@ class topic_provider {
   virtual task<Shares> shares(share_query what) = 0;  // a page, with `next` if there are more
   // Lets a queue on the disk end with its last member, or now if it has none.
   virtual void release_queue(const Share& share) = 0;
-  virtual task<bool> await_disk() = 0;  // whether it has stored all changes so far in time
+  // Whether the disk has stored all changes so far; true without one. It may take any time.
+  virtual task<bool> await_disk() = 0;
   // The candidates for provider::backlogs, on the disk. It may take any time.
   virtual task<std::vector<operate::receiver_backlog>> backlogs() = 0;
 };

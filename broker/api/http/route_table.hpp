@@ -45,8 +45,8 @@ class router {
   // Gets each request that needs the right to operate or more, with the status of its answer; but
   // not those of other nodes, which have told it themselves.
   void on_change(std::function<void(const request&, int status)> f) { changed_ = std::move(f); }
-  // Fills in the parameters and calls the handler. It never fails: a failure is its response. The router must
-  // outlive the task.
+  // Fills in the parameters and calls the handler. It never fails: a failure is its response. The
+  // router must outlive the task.
   task<response> dispatch(request r) const;
   // The same for a caller that is no task. `done` runs on any thread; see start().
   void serve(request r, std::function<void(response)> done) const;

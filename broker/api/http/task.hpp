@@ -132,7 +132,7 @@ class [[nodiscard]] attempt : public std::suspend_always {
   task<T> task_;
 };
 
-// A task without a value cannot `co_return` a failure. It ends with:  co_await fail(node_timeout());
+// A task without a value cannot `co_return` a failure. It uses:  co_await fail(node_timeout());
 class [[nodiscard]] fail : public std::suspend_always {
  public:
   explicit fail(failure f) : failure_(std::move(f)) {}

@@ -103,16 +103,18 @@ inline hop sleep_for(timers& clock, std::chrono::milliseconds delay) {
   return hop([&clock, delay](std::function<void()> f) { clock.after(delay, std::move(f)); });
 }
 
-// Fails with `late` when the time is over. The task then goes on, and its result is dropped.
+// When the time is over, it fails with `late` or with node_timeout(). The task then goes on, and
+// its result is dropped.
 template <class T>
 task<T> with_timeout(timers& clock, std::chrono::milliseconds most, task<T> t,
-                     failure late = node_timeout()) {
+                     std::optional<failure> late = std::nullopt) {
   using outcome = std::optional<result<T>>;
   outcome first = co_await callback<outcome>([&](auto& done) {
     clock.after(most, [done] { done(std::nullopt); });
     start(std::move(t), done);
   });
-  if (!first || !*first) co_await fail(first ? std::move(*first).error() : std::move(late));
+  if (!first) co_await fail(late ? *std::move(late) : node_timeout());
+  if (!*first) co_await fail(std::move(*first).error());
   co_return **std::move(first);
 }
 

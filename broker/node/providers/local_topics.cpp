@@ -4,7 +4,6 @@
 
 #include "base/stable_hash.hpp"
 #include "broker/routing/shard.hpp"
-#include "broker/session/control/local_clients.hpp"
 #include "runtime/spawn_function.hpp"
 
 namespace dunlin {
@@ -84,7 +83,9 @@ void local_topics::release_queue(const api::Share& share) {
 }
 
 api::task<bool> local_topics::await_disk() {
-  return or_empty(with_timeout(clock_, api::store_timeout, await_local_disk(node_.context())));
+  const auto& disk = node_.context().disk;
+  if (!disk) co_return true;
+  co_return co_await api::callback<bool>([&](auto& done) { disk->write({}, done); });
 }
 
 api::task<std::vector<operate::receiver_backlog>> local_topics::backlogs() {

@@ -23,24 +23,7 @@ task<std::vector<slow_subscriber>> rank_in_turns(net::reactor& r, operate::rank 
   co_return std::move(search.worst);
 }
 
-task<> end_and_store(node_context& n, std::string id, api::failure unconfirmed) {
-  co_await end_client_session(n, std::move(id));
-  if (!co_await await_local_disk(n)) co_await api::fail(unconfirmed);
-}
-
-task<bool> end_and_store(node_context& n, std::string id, std::string user,
-                         api::failure unconfirmed) {
-  if (!co_await end_session_of_user(n, std::move(id), std::move(user))) co_return false;
-  if (!co_await await_local_disk(n)) co_return unconfirmed;
-  co_return true;
-}
-
 }  // namespace
-
-task<bool> await_local_disk(node_context& n) {
-  if (!n.disk) co_return true;
-  co_return co_await api::callback<bool>([&](auto& done) { n.disk->write({}, done); });
-}
 
 task<operate::session_facts> local_clients::find(std::string id) {
   using facts = api::result<operate::session_facts>;
@@ -54,29 +37,29 @@ task<operate::session_facts> local_clients::find(std::string id) {
 }
 
 task<operate::client_page> local_clients::list(operate::client_query what) {
-  return with_timeout(clock_, api::control_timeout, list_clients(node_, std::move(what)));
+  return with_timeout(provider_, api::control_timeout, list_clients(node_, std::move(what)));
 }
 
 task<local_clients::ids_by_user> local_clients::connected(std::vector<std::string> users,
                                                           size_t most) {
-  return with_timeout(clock_, api::control_timeout,
+  return with_timeout(provider_, api::control_timeout,
                       list_connected_clients(node_, std::move(users), most),
                       api::try_again("the node did not respond in time"));
 }
 
 task<std::vector<operate::subscription_facts>> local_clients::subscriptions(std::string id) {
-  return with_timeout(clock_, api::control_timeout, list_subscriptions(node_, std::move(id)));
+  return with_timeout(provider_, api::control_timeout, list_subscriptions(node_, std::move(id)));
 }
 
 task<api::PendingMessages> local_clients::queue_front(std::string id, size_t most) {
   queue_start front =
-      co_await with_timeout(clock_, api::control_timeout, read_queue_front(node_, id, most));
+      co_await with_timeout(provider_, api::control_timeout, read_queue_front(node_, id, most));
   co_return std::move(front.first);
 }
 
 task<std::vector<slow_subscriber>> local_clients::slowest(operate::rank by, size_t most) {
   const auto by_reactor = co_await api::when_all(node_.reactors, [&](net::reactor* r) {
-    return or_empty(with_timeout(clock_, api::control_timeout, rank_in_turns(*r, by, most)));
+    return or_empty(with_timeout(provider_, api::control_timeout, rank_in_turns(*r, by, most)));
   });
   co_return operate::rank_by(by_reactor | std::views::join | std::ranges::to<std::vector>(), by,
                              most);
@@ -94,22 +77,32 @@ void local_clients::disconnect(const std::string& id, std::string why, bool dela
                                                            std::move(why), delays_will});
 }
 
+// Gives false if the session is not that of the user.
+task<bool> local_clients::end_and_store(std::string id, std::optional<std::string> of_user,
+                                        api::failure unconfirmed) {
+  if (!of_user)
+    co_await end_client_session(node_, id);
+  else if (!co_await end_session_of_user(node_, id, *of_user))
+    co_return false;
+  if (!co_await provider_.topics->await_disk()) co_return unconfirmed;
+  co_return true;
+}
+
 task<> local_clients::end_session(std::string id) {
   const api::failure unconfirmed =
-      node_.inboxes
+      provider_.database
           ? api::error_response(504, "the database has not confirmed the end of the session",
                                 "it may still end; check the client and `dunlin status`")
           : api::error_response(504, "the disk has not confirmed the end of the session",
                                 "it can return after a crash; see `dunlin status`");
-  return with_timeout(clock_, api::store_timeout, end_and_store(node_, std::move(id), unconfirmed),
-                      unconfirmed);
+  co_await with_timeout(provider_, api::commit_timeout,
+                        end_and_store(id, std::nullopt, unconfirmed), unconfirmed);
 }
 
 task<bool> local_clients::end_user_session(std::string id, std::string user) {
   static const api::failure unconfirmed =
       api::try_again("the node has not confirmed the end of a session");
-  return with_timeout(clock_, api::store_timeout,
-                      end_and_store(node_, std::move(id), std::move(user), unconfirmed),
+  return with_timeout(provider_, api::commit_timeout, end_and_store(id, user, unconfirmed),
                       unconfirmed);
 }
 

@@ -8,13 +8,10 @@
 
 namespace dunlin {
 
-// Whether the node's disk has stored all changes so far; true if it has none. It may take any time.
-api::task<bool> await_local_disk(node_context& n);
-
 class local_clients : public api::client_provider {
  public:
-  local_clients(caf::actor_system& system, node_context& n, api::timers& clock)
-      : system_(system), node_(n), clock_(clock) {}
+  local_clients(caf::actor_system& system, node_context& n, api::provider& p)
+      : system_(system), node_(n), provider_(p) {}
 
   api::task<operate::session_facts> find(std::string id) override;
   api::task<operate::client_page> list(operate::client_query what) override;
@@ -30,7 +27,11 @@ class local_clients : public api::client_provider {
  protected:
   caf::actor_system& system_;
   node_context& node_;
-  api::timers& clock_;
+  api::provider& provider_;
+
+ private:
+  api::task<bool> end_and_store(std::string id, std::optional<std::string> of_user,
+                                api::failure unconfirmed);
 };
 
 }  // namespace dunlin

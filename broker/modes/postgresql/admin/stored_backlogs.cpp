@@ -1,10 +1,10 @@
-// The longest queues in the database, for api::backlog_board.
+#include "broker/modes/postgresql/admin/stored_backlogs.hpp"
+
 #include <algorithm>
 #include <utility>
 #include <vector>
 
 #include "broker/core/queue_room.hpp"
-#include "broker/modes/postgresql/admin/stored_state.hpp"
 #include "broker/mqtt/topic.hpp"
 
 namespace dunlin {
@@ -45,21 +45,20 @@ receiver_backlog to_backlog(const postgresql::row& r, const topic_settings& topi
 
 }  // namespace
 
-api::task<std::vector<receiver_backlog>> stored_state::backlogs() {
-  std::vector<receiver_backlog> all;
-  if (status().queued_messages() == 0) co_return all;
-  const settings_ptr in_force = node_.shared_settings();
-  const inbox::queue_limits limits = sessions_.limits(*in_force);
+api::task<std::vector<receiver_backlog>> find_stored_backlogs(database_queries& queries,
+                                                              settings_ptr in_force,
+                                                              inbox::queue_limits limits) {
   postgresql::array<postgresql::key> declared;
   for (const auto& [name, group] : in_force->topics.shared_queues)
     for (const std::string& filter : group.filters)
       declared.push_back(inbox::group_key(mqtt::shared_filter{name, filter}.text()));
   const postgresql::rows found = co_await await_query<postgresql::rows>([&](auto& done) {
-    queries_.execute("describe_backlogs",
-                     postgresql::parameters(declared, static_cast<int64_t>(limits.total_bytes_max),
-                                            limits.counts_spools),
-                     done);
+    queries.execute("describe_backlogs",
+                    postgresql::parameters(declared, static_cast<int64_t>(limits.total_bytes_max),
+                                           limits.counts_spools),
+                    done);
   });
+  std::vector<receiver_backlog> all;
   for (const postgresql::row r : found) all.push_back(to_backlog(r, in_force->topics, limits));
   co_return all;
 }

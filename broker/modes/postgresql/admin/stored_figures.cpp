@@ -69,7 +69,7 @@ api::task<std::vector<Figures>> stored_figures::complete(std::vector<Figures> al
     if (f.backlog.queue != 0) stored.emplace_back(f.client_id, f.backlog);
   if (stored.empty()) co_return all;
   const stored_clients rows = co_await or_empty(
-      with_timeout(clock_, figures_timeout, read_summaries(queries_, std::move(stored))));
+      with_timeout(provider_, figures_timeout, read_summaries(queries_, std::move(stored))));
   std::map<std::string_view, const operate::stored_client*> by_id;
   for (const operate::stored_client& row : rows) by_id[row.client_id] = &row;
   for (Figures& f : all)
@@ -95,7 +95,7 @@ api::task<operate::client_page> stored_figures::list(operate::client_query what)
 
 api::task<api::PendingMessages> stored_figures::queue_front(std::string id, size_t most) {
   queue_start in_memory =
-      co_await with_timeout(clock_, api::control_timeout, read_queue_front(node_, id, most));
+      co_await with_timeout(provider_, api::control_timeout, read_queue_front(node_, id, most));
   auto all = co_await api::callback<absl::StatusOr<queue_start>>(
       [&](auto& done) { queries_.read_queue(id, most, std::move(in_memory), done); });
   if (all.ok()) co_return std::move(all->first);
@@ -115,8 +115,8 @@ api::task<std::vector<slow_subscriber>> stored_figures::slowest(rank by, size_t 
 
 api::task<std::vector<slow_subscriber>> stored_figures::add_most_dropped(
     std::vector<slow_subscriber> all, size_t most) {
-  const stored_clients rows =
-      co_await or_empty(with_timeout(clock_, figures_timeout, read_most_dropped(queries_, most)));
+  const stored_clients rows = co_await or_empty(
+      with_timeout(provider_, figures_timeout, read_most_dropped(queries_, most)));
   std::vector<std::string> connected;
   for (const operate::stored_client& row : rows) {
     if (lists_client(all, row.client_id)) continue;

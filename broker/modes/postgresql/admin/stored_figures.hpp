@@ -10,9 +10,9 @@ namespace dunlin {
 
 class stored_figures final : public local_clients {
  public:
-  stored_figures(caf::actor_system& system, node_context& n, api::timers& clock,
+  stored_figures(caf::actor_system& system, node_context& n, api::provider& p,
                  database_queries& queries)
-      : local_clients(system, n, clock), queries_(queries) {}
+      : local_clients(system, n, p), queries_(queries) {}
 
   api::task<operate::session_facts> find(std::string id) override;
   api::task<operate::client_page> list(operate::client_query what) override;

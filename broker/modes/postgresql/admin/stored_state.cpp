@@ -1,5 +1,6 @@
 #include "broker/modes/postgresql/admin/stored_state.hpp"
 
+#include "broker/modes/postgresql/admin/stored_backlogs.hpp"
 #include "broker/routing/inbox_gate.hpp"
 
 namespace dunlin {
@@ -39,6 +40,12 @@ api::task<operate::offline_page> stored_state::offline_clients(operate::client_q
   }
   co_return co_await await_query<operate::offline_page>(
       [&](auto& done) { queries_.list(what, std::move(filters), place, done); });
+}
+
+api::task<std::vector<operate::receiver_backlog>> stored_state::backlogs() {
+  if (status().queued_messages() == 0) co_return {};
+  const settings_ptr in_force = node_.shared_settings();
+  co_return co_await find_stored_backlogs(queries_, in_force, sessions_.limits(*in_force));
 }
 
 }  // namespace dunlin

@@ -1,5 +1,5 @@
 // The API's way to what only the database has: offline sessions, the audit log of the cluster, the
-// queues of shared subscriptions (stored_shares.cpp) and the longest queues (stored_backlogs.cpp).
+// queues of shared subscriptions (stored_shares.cpp) and the longest queues.
 #pragma once
 
 #include <map>
