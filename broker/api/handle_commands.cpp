@@ -105,14 +105,16 @@ std::optional<std::string> read_command(const request& q, CommandRequest in,
 }
 
 task<response> submit_command(provider& p, command_call call, command::request wanted) {
-  const auto r = co_await callback<command::result>(
+  auto r = co_await callback<command::result>(
       [&](auto& done) { p.commands->submit(std::move(wanted), call.ended, done); });
   const int status = r.what == command::outcome::applied ? 201 : 200;
   const bool is_stored =
       r.what == command::outcome::applied || r.what == command::outcome::unchanged;
   if (!is_stored || call.wait.count() == 0 || is_final(r.record))
     co_return command_response(r, status, call.shows_replies);
-  co_return co_await await_command(p, call, r.record.client_id(), r.record.id(), status);
+  auto final_state = await_command(p, call, r.record.client_id(), r.record.id(), status);
+  r = {};  // the wait keeps no payload
+  co_return co_await std::move(final_state);
 }
 
 task<response> put_command(provider& p, request q, CommandRequest in) {
