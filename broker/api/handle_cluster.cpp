@@ -95,7 +95,7 @@ task<Health> empty_node(provider& p, request r) {
   const operate::cluster_facts f = co_await p.cluster->facts();
   const std::string& name = r.parameters.at("name");
   if (name == f.self.name) co_return co_await empty_this_node(p, f);
-  if (!std::ranges::contains(f.others, name, &operate::member_facts::name))
+  if (std::ranges::count(f.others, name, &operate::member_facts::name) == 0)
     co_return error_response(404, "no node has the name \"" + clean(name) + '"',
                              "see `dunlin cluster status`");
   co_return failure(co_await p.cluster->ask(name, r));

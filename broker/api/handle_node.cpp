@@ -40,7 +40,6 @@ void fill(const guard::load_facts& from, Overload& to) {
 
 Node describe_node(const provider& p) {
   Node n = p.status();
-  n.set_name(clean(n.name()));
   n.set_version(std::string(version));
   n.set_jwt_keys(std::string(catalog::state_of_jwt_keys()));
   const history::rates rates = p.last_hour.last_rates();

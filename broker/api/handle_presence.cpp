@@ -37,10 +37,11 @@ Presence join_presence(const std::vector<std::string>& users, client_provider::i
 task<Presence> show_presence(provider& p, request r, PresenceQuery in) {
   if (in.user_names().empty() || in.user_names_size() > presence_users_max)
     co_return error_response(400, "userNames must have 1 to 1000 names", presence_form);
-  if (std::ranges::contains(in.user_names(), ""))
+  if (std::ranges::count(in.user_names(), "") > 0)
     co_return error_response(400, "a name in userNames is empty", presence_form);
   const std::vector<std::string> users(in.user_names().begin(), in.user_names().end());
   if (p.cluster && !r.from_node) r.body = to_request_json(in);
+  in = PresenceQuery();
   auto own = co_await p.clients->connected(users, presence_clients_max);
   const auto others = co_await gather<Presence>(p, std::move(r));
   co_return join_presence(users, std::move(own), others);

@@ -71,7 +71,6 @@ task<> end_member_session(provider& p, std::string node, std::string client_id) 
 
 // Sessions end in the background, so this looks at the group until it is gone.
 task<RemovedShare> remove_share(provider& p, request r) {
-  constexpr uint64_t timeout_ms = 8000;
   constexpr std::chrono::milliseconds look_interval{50};
   const share_query what = one_share(r);
   if (what.name.empty() || !is_group_name(what.name)) co_return no_such_share(what);
@@ -79,14 +78,14 @@ task<RemovedShare> remove_share(provider& p, request r) {
   if (!share) co_return no_such_share(what);
   RemovedShare removed;
   removed.set_messages(share->queued_messages() + share->held_messages());
-  const uint64_t until_ms = p.monotonic_ms() + timeout_ms;
+  const deadline end(p, std::chrono::seconds(8));
   if (p.database)
     p.database->release_queue(*share);
   else
     p.topics->release_queue(*share);
   std::set<std::string> ended;
   for (bool is_first = true; share; is_first = false) {
-    if (p.monotonic_ms() >= until_ms)
+    if (end.left().count() == 0)
       co_return error_response(503, "the removal has not finished", "repeat the request");
     std::vector<task<>> endings;
     for (const ShareMember& m : share->members())

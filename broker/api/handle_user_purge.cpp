@@ -1,7 +1,7 @@
 #include <absl/strings/escaping.h>
 
 #include <algorithm>
-#include <ranges>
+#include <span>
 
 #include "broker/access/catalog/external_grants.hpp"
 #include "broker/access/catalog/former_users.hpp"
@@ -69,12 +69,6 @@ task<bool> cancel_open_command(provider& p, std::string client_id, std::string i
       [&](auto& done) { p.commands->run({client_id, id, command::cancel{}, done}); });
   if (outcome.what == command::outcome::unknown) co_return try_again(outcome.error);
   co_return outcome.what == command::outcome::applied;
-}
-
-template <class T>
-task<T> from_command_store(provider& p, task<T> t) {
-  return with_timeout(p, std::chrono::seconds(10), std::move(t),
-                      try_again("the command store did not respond in time"));
 }
 
 // The steps of one purge, and what they have done.
@@ -150,7 +144,8 @@ struct user_purge {
   }
 
   task<> end_sessions(std::vector<std::string> ids) {
-    for (const auto some : ids | std::views::chunk(sessions_at_once_max)) {
+    for (size_t at = 0; at < ids.size(); at += sessions_at_once_max) {
+      const auto some = std::span(ids).subspan(at, std::min(sessions_at_once_max, ids.size() - at));
       co_await confirm_due();
       has_found_sessions = true;
       const std::vector<bool> ended = co_await when_all(
@@ -162,13 +157,16 @@ struct user_purge {
   // One page of them. Gives where the next one begins, or an empty text after the last.
   task<std::string> cancel_commands(std::string after) {
     if (!p.commands) co_return "";
-    const auto page = co_await from_command_store(p, find_open_commands(p, user, after));
+    const deadline end(p, std::chrono::seconds(10));
+    const failure late = try_again("the command store did not respond in time");
+    const auto page =
+        co_await with_timeout(p, end.left(), find_open_commands(p, user, after), late);
     co_await confirm_due();
     const auto cancel = [&](const command::Record& r) {
       return cancel_open_command(p, r.client_id(), r.id());
     };
     const std::vector<bool> were_open =
-        co_await from_command_store(p, when_all(page.records, cancel));
+        co_await with_timeout(p, end.left(), when_all(page.records, cancel), late);
     report.set_commands(report.commands() + std::ranges::count(were_open, true));
     co_return page.next;
   }

@@ -15,7 +15,6 @@ namespace {
 
 constexpr std::string_view offline_mark = "offline/";
 
-
 }  // namespace
 
 std::optional<std::string> offline_place(const std::string& from) {
@@ -37,10 +36,11 @@ task<Clients> add_offline_clients(provider& p, operate::client_query what, std::
   // The connected clients are still of use; the next page reports the error.
   if (!found && of_nodes > 0) co_return page;
   if (!found) co_return found.error();
-  for (const operate::client_facts& f : found->items)
-    if (!std::ranges::contains(page.clients() | std::views::take(of_nodes), f.client_id,
-                               &Client::client_id))
+  for (const operate::client_facts& f : found->items) {
+    const auto connected = std::views::take(page.clients(), of_nodes);
+    if (std::ranges::count(connected, f.client_id, &Client::client_id) == 0)
       fill(f, "", *page.add_clients());
+  }
   page.set_next(found->next ? std::string(offline_mark) + absl::BytesToHexString(*found->next)
                             : "");
   co_return page;

@@ -205,6 +205,20 @@ class provider : public timers {
   audit_log changes;
 };
 
+// A time limit that several waits share.
+class deadline {
+ public:
+  deadline(const provider& p, std::chrono::milliseconds most)
+      : clock_(p), end_ms_(p.monotonic_ms() + most.count()) {}
+  std::chrono::milliseconds left() const {
+    return std::chrono::milliseconds(end_ms_ - std::min(end_ms_, clock_.monotonic_ms()));
+  }
+
+ private:
+  const provider& clock_;
+  const uint64_t end_ms_;
+};
+
 // Nothing if the node is alone, or too slow.
 task<std::optional<operate::cluster_facts>> cluster_if_known(provider& p);
 

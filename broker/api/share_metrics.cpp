@@ -10,7 +10,7 @@ namespace {
 
 constexpr size_t unlisted_shares_max = 100;
 constexpr size_t cheap_reads_by_name = 8;  // more cost as much as a long page
-constexpr uint64_t share_scrape_ms_max = 2000;
+constexpr std::chrono::seconds share_scrape_timeout{2};
 
 using shares_by_name = std::map<std::string, std::vector<Share>>;
 
@@ -72,9 +72,8 @@ scraped_shares read_first_page(const provider& p, const Shares& page) {
 // A short page usually has all groups that are shown, and otherwise a long one. The listed groups
 // that it lacks are read by name. After a failure, the caller's `to` has what was read in time.
 task<> scrape_shares(provider& p, scraped_shares* to) {
-  const auto read = [&p, until_ms = p.monotonic_ms() + share_scrape_ms_max](share_query q) {
-    const std::chrono::milliseconds left(until_ms - std::min(until_ms, p.monotonic_ms()));
-    return with_timeout(p, left, find_shares(p, std::move(q), share_scope::scrape));
+  const auto read = [&p, end = deadline(p, share_scrape_timeout)](share_query q) {
+    return with_timeout(p, end.left(), find_shares(p, std::move(q), share_scope::scrape));
   };
   *to = read_first_page(p, co_await read({.most = short_share_page}));
   if (!to->is_enough) *to = read_first_page(p, co_await read(share_query()));

@@ -12,6 +12,7 @@
 #include <set>
 #include <thread>
 
+#include "broker/api/http/waiting.hpp"
 #include "broker/api/http_client.hpp"
 
 namespace dunlin::api {
@@ -57,20 +58,33 @@ class client {
   std::string in_;
 };
 
+using respond = std::function<void(response)>;
+using callback_handler = std::function<void(const request&, respond)>;
+
+task<response> await_handler(callback_handler h, request q) {
+  co_return co_await callback<response>([&](auto& done) { h(q, done); });
+}
+
+// So that a test can hold a request, and respond when and where it likes.
+void add_route(router& r, const char* method, const char* path, right needs,
+               const callback_handler& h) {
+  r.add(method, path, needs, [h](request q) { return await_handler(h, std::move(q)); });
+}
+
 class HttpServerTest : public ::testing::Test {
  protected:
   HttpServerTest() {
     router r;
-    r.add("GET", "/hello", right::none, [](const request& q, respond done) {
+    add_route(r, "GET", "/hello", right::none, [](const request& q, respond done) {
       const auto it = q.query.find("name");
       done(text_response(200, "hello " + (it == q.query.end() ? "" : it->second) + "."));
     });
-    r.add("GET", "/take", right::operate,
-          [](const request&, respond done) { done(text_response(200, "taken")); });
-    r.add("POST", "/echo", right::none,
-          [](const request& q, respond done) { done(text_response(200, q.body)); });
-    r.add("GET", "/dropped", right::none, [](const request&, respond) {});
-    r.add("GET", "/later", right::none, [this](const request& q, respond done) {
+    add_route(r, "GET", "/take", right::operate,
+              [](const request&, respond done) { done(text_response(200, "taken")); });
+    add_route(r, "POST", "/echo", right::none,
+              [](const request& q, respond done) { done(text_response(200, q.body)); });
+    add_route(r, "GET", "/dropped", right::none, [](const request&, respond) {});
+    add_route(r, "GET", "/later", right::none, [this](const request& q, respond done) {
       const std::lock_guard lock(mutex_);
       *q.on_hang_up = [this] { note("hung up"); };
       waiting_.push_back(std::move(done));
@@ -263,8 +277,8 @@ TEST_F(HttpServerTest, ANewConnectionTakesThePlaceOfTheOneThatIsSilentLongest) {
 }
 TEST_F(HttpServerTest, LongPollsLeaveRoomForProbes) {
   options_.set_connections_max(4);
-  routes_.add("GET", "/healthz", right::none,
-              [](const request&, respond done) { done(text_response(200, "alive")); });
+  add_route(routes_, "GET", "/healthz", right::none,
+            [](const request&, respond done) { done(text_response(200, "alive")); });
   start();
   std::vector<std::unique_ptr<client>> polls;
   std::vector<respond> waiting;

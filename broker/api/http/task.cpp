@@ -46,8 +46,10 @@ void task_state::abandon() {
   first->coroutine.destroy();
 }
 
-void task_state::unhandled_exception() {
-  failed = error_response(500, "the request failed with an internal error");
+void task_state::set_failure(failure&& f) { failed = std::make_unique<failure>(std::move(f)); }
+
+void task_state::unhandled_exception() noexcept {
+  set_failure(error_response(500, "the request failed with an internal error"));
   try {
     throw;
   } catch (const std::exception& e) {

@@ -18,6 +18,7 @@
 #include <concepts>
 #include <coroutine>
 #include <expected>
+#include <memory>
 #include <optional>
 #include <utility>
 
@@ -39,7 +40,8 @@ class task_state {
     };
     return awaiter{{}, *this};
   }
-  void unhandled_exception();
+  void unhandled_exception() noexcept;
+  void set_failure(failure&& f);
 
   // Runs the coroutine on this thread, with those that it calls or returns to, until one waits.
   void run();
@@ -52,7 +54,7 @@ class task_state {
   void return_to_caller();
 
   std::coroutine_handle<> coroutine;
-  std::optional<failure> failed;
+  std::unique_ptr<failure> failed;
 
  private:
   task_state* caller_ = nullptr;  // null: nobody waits, and it destroys itself
@@ -62,10 +64,10 @@ class task_state {
 template <class T>
 struct task_value : task_state {
   void return_value(T v) { value.emplace(std::move(v)); }
-  void return_value(std::same_as<failure> auto f) { failed = std::move(f); }
+  void return_value(std::same_as<failure> auto f) { set_failure(std::move(f)); }
   void return_value(std::same_as<result<T>> auto r) {
     if (r) return return_value(*std::move(r));
-    failed = std::move(r).error();
+    set_failure(std::move(r).error());
   }
   T take() { return *std::move(value); }
   std::optional<T> value;
@@ -121,7 +123,7 @@ class [[nodiscard]] attempt : public std::suspend_always {
     task_.state_->call_from(caller.promise(), /*is_attempt=*/true);
   }
   result<T> await_resume() {
-    if (task_.state_->failed) return std::unexpected(*std::move(task_.state_->failed));
+    if (task_.state_->failed) return std::unexpected(std::move(*task_.state_->failed));
     if constexpr (std::is_void_v<T>)
       return {};
     else
@@ -139,7 +141,7 @@ class [[nodiscard]] fail : public std::suspend_always {
 
   template <class Caller>
   void await_suspend(std::coroutine_handle<Caller> caller) noexcept {
-    caller.promise().failed = std::move(failure_);
+    caller.promise().set_failure(std::move(failure_));
     caller.promise().return_to_caller();
   }
 

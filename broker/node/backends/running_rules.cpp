@@ -37,7 +37,9 @@ api::result<std::shared_ptr<rules::spool>> running_rules::find_letter_store(
     const std::string& id) const {
   auto store = backend_.spool();
   if (store && store->count_dead_letters(id).messages > 0) return store;
-  return find_rule(id).transform([](const rules::running_rule& r) { return r.store; });
+  const auto found = find_rule(id);
+  if (!found) return found.error();
+  return found->store;
 }
 
 api::task<rules::dead_letter_page> running_rules::dead_letters(std::string rule,

@@ -22,8 +22,9 @@ api::task<operate::cluster_facts> cluster_access::members() {
 }
 
 api::task<api::response> cluster_access::ask(std::string node, api::request r) {
-  const auto answer = co_await api::attempt(
-      with_timeout(clock_, ask_node_timeout, call_node(others_, node, api::to_call(r))));
+  auto call = call_node(others_, node, api::to_call(std::exchange(r, {})));  // frees the body
+  const auto answer =
+      co_await api::attempt(with_timeout(clock_, ask_node_timeout, std::move(call)));
   if (answer) co_return api::to_response(*answer, node);
   co_return api::response(api::error_response(504, "node " + node + " did not respond in time"));
 }

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <optional>
-#include <ranges>
 #include <set>
 #include <utility>
 #include <vector>
@@ -90,7 +89,9 @@ task<subscriber_set> find_subscribers(node_context& n, std::string topic) {
       to.empty() ? shard_on(n, at).subscribers_of(topic, indexed_sessions_max)
                  : std::vector{std::string(to)};
   if (!ids) co_return std::nullopt;
-  co_return *ids | std::views::transform(client_place::of) | std::ranges::to<std::set>();
+  std::set<client_place> places;
+  for (const std::string& id : *ids) places.insert(client_place::of(id));
+  co_return places;
 }
 
 // The first slot from this one on that can have a match.
@@ -124,11 +125,12 @@ task<operate::client_page> search_slots(node_context& n, client_query what,
                                         subscriber_set subscribers) {
   operate::client_page page;
   std::optional<uint64_t> until_ms;
-  for (client_place at = what.from;;) {
+  client_place at = what.from;
+  while (at.slot < slot_count && page.items.size() <= what.most) {
     net::reactor& r = *n.reactors[part_of(at.slot, n.registries.size())];
     co_await api::on_reactor(r);
     if (!until_ms) until_ms = r.now_ms() + search_ms_max;
-    const bool is_late = r.now_ms() >= *until_ms;
+    if (r.now_ms() >= *until_ms) break;
     std::vector<session_list> by_reactor = collect_sessions(n, what, subscribers, at);
     std::vector<task<std::vector<client_facts>>> reads;
     for (size_t i = 0; i < by_reactor.size(); ++i)
@@ -136,12 +138,9 @@ task<operate::client_page> search_slots(node_context& n, client_query what,
         reads.push_back(read_sessions(*n.reactors[i], what, std::move(by_reactor[i])));
     auto found = co_await when_all(std::move(reads));
     for (auto& some : found) std::ranges::move(some, std::back_inserter(page.items));
-    if (at.slot == slot_count) co_return page;
-    if (is_late || page.items.size() > what.most) {
-      page.next = at;
-      co_return page;
-    }
   }
+  if (at.slot < slot_count) page.next = at;
+  co_return page;
 }
 
 // The page is in any order, and may be too long.

@@ -2,7 +2,6 @@
 
 #include <caf/all.hpp>
 
-#include <ranges>
 #include <utility>
 
 #include "broker/session/control/client_list.hpp"
@@ -61,8 +60,9 @@ task<std::vector<slow_subscriber>> local_clients::slowest(operate::rank by, size
   const auto by_reactor = co_await api::when_all(node_.reactors, [&](net::reactor* r) {
     return or_empty(with_timeout(provider_, api::control_timeout, rank_in_turns(*r, by, most)));
   });
-  co_return operate::rank_by(by_reactor | std::views::join | std::ranges::to<std::vector>(), by,
-                             most);
+  std::vector<slow_subscriber> all;
+  for (const auto& some : by_reactor) all.insert(all.end(), some.begin(), some.end());
+  co_return operate::rank_by(std::move(all), by, most);
 }
 
 // The session handles its messages in order, so it has the trace when it describes itself.

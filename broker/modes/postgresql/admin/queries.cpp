@@ -68,70 +68,49 @@ postgresql::parameters list_parameters(const operate::client_query& what,
 database_queries::database_queries(postgresql::database& db, postgresql::server to)
     : db_(db), connection_(std::move(to), "dunlin operator"), thread_([this] { work(); }) {}
 
-void database_queries::find(const std::string& client_id,
-                            reply<std::optional<operate::stored_client>> done) {
-  const auto run = [this, id = postgresql::key_of(client_id), done] {
-    const auto found = call("find_session", postgresql::parameters(id));
-    if (!found.ok()) return found.status();
-    std::optional<operate::stored_client> client;
-    if (!found->empty()) client = to_stored_client((*found)[0]);
-    done(std::move(client));
-    return absl::OkStatus();
-  };
-  submit({run, std::move(done)});
+api::task<std::optional<operate::stored_client>> database_queries::find(
+    const std::string& client_id) {
+  return find_one("find_session", postgresql::parameters(postgresql::key_of(client_id)));
 }
 
-void database_queries::find_receiver(const std::string& name,
-                                     reply<std::optional<operate::stored_client>> done) {
-  find_all("find_group_or_session",
-           postgresql::parameters(inbox::group_key(name), postgresql::key_of(name)),
-           [done = std::move(done)](const absl::StatusOr<stored_clients>& all) {
-             if (!all.ok()) return done(all.status());
-             done(all->empty() ? std::nullopt : std::optional(all->front()));
-           });
+api::task<std::optional<operate::stored_client>> database_queries::find_receiver(
+    const std::string& name) {
+  return find_one("find_group_or_session",
+                  postgresql::parameters(inbox::group_key(name), postgresql::key_of(name)));
 }
 
-void database_queries::list(operate::client_query what, std::vector<std::string> filters,
-                            std::string from, reply<operate::offline_page> done) {
-  auto run = [this, what = std::move(what), filters = std::move(filters), from = std::move(from),
-              done] {
-    postgresql::array<postgresql::key> keys;
-    for (const std::string& filter : filters) keys.push_back(postgresql::key_of(filter));
-    const auto until = clock::now() + offline_search_max;
-    operate::offline_page page{.next = from};
-    do {
-      const auto found = call(
-          "list_sessions", list_parameters(what, keys, *page.next, what.most - page.items.size()));
-      if (!found.ok()) return found.status();
-      page.next.reset();
-      for (const postgresql::row r : *found)
-        if (r[0].is_null())
-          page.items.push_back(to_stored_client(r));
-        else
-          page.next = r[0].bytes();
-    } while (page.next && page.items.size() < what.most && clock::now() < until);
-    done(std::move(page));
-    return absl::OkStatus();
-  };
-  submit({std::move(run), std::move(done)});
+api::task<operate::offline_page> database_queries::list(operate::client_query what,
+                                                        std::vector<std::string> filters,
+                                                        std::string from) {
+  postgresql::array<postgresql::key> keys;
+  for (const std::string& filter : filters) keys.push_back(postgresql::key_of(filter));
+  const auto until = clock::now() + offline_search_max;
+  operate::offline_page page{.next = std::move(from)};
+  do {
+    const postgresql::rows found = co_await query(
+        "list_sessions", list_parameters(what, keys, *page.next, what.most - page.items.size()));
+    page.next.reset();
+    for (const postgresql::row r : found)
+      if (r[0].is_null())
+        page.items.push_back(to_stored_client(r));
+      else
+        page.next = r[0].bytes();
+  } while (page.next && page.items.size() < what.most && clock::now() < until);
+  co_return page;
 }
 
-void database_queries::list_of_user(const std::string& user, const std::string& after, size_t most,
-                                    reply<std::vector<std::string>> done) {
+api::task<std::vector<std::string>> database_queries::list_of_user(std::string user,
+                                                                   std::string after, size_t most) {
   using postgresql::bytea;
-  execute("sessions_of_user",
-          postgresql::parameters(bytea{user}, bytea{after}, static_cast<int32_t>(most)),
-          [done = std::move(done)](const absl::StatusOr<postgresql::rows>& found) {
-            if (!found.ok()) return done(found.status());
-            std::vector<std::string> ids;
-            for (const postgresql::row r : *found) ids.emplace_back(r[0].bytes());
-            done(std::move(ids));
-          });
+  postgresql::parameters p(bytea{user}, bytea{after}, static_cast<int32_t>(most));
+  const postgresql::rows found = co_await query("sessions_of_user", std::move(p));
+  std::vector<std::string> ids;
+  for (const postgresql::row r : found) ids.emplace_back(r[0].bytes());
+  co_return ids;
 }
 
-void database_queries::summarize(
-    const std::vector<std::pair<std::string, operate::backlog_facts>>& connected,
-    reply<stored_clients> done) {
+api::task<database_queries::stored_clients> database_queries::summarize(
+    const std::vector<std::pair<std::string, operate::backlog_facts>>& connected) {
   postgresql::array<postgresql::key> ids;
   postgresql::array<int64_t> queues, sents;
   for (const auto& [client_id, backlog] : connected) {
@@ -139,25 +118,35 @@ void database_queries::summarize(
     queues.push_back(static_cast<int64_t>(backlog.queue));
     sents.push_back(static_cast<int64_t>(backlog.sequence));
   }
-  find_all("summarize_connected", postgresql::parameters(ids, queues, sents), std::move(done));
+  return find_all("summarize_connected", postgresql::parameters(ids, queues, sents));
 }
 
-void database_queries::most_dropped(size_t most, reply<stored_clients> done) {
-  find_all("most_dropped", postgresql::parameters(db_.node_id(), static_cast<int32_t>(most)),
-           std::move(done));
+api::task<database_queries::stored_clients> database_queries::most_dropped(size_t most) {
+  return find_all("most_dropped",
+                  postgresql::parameters(db_.node_id(), static_cast<int32_t>(most)));
 }
 
-void database_queries::find_all(const char* function, postgresql::parameters p,
-                                reply<stored_clients> done) {
-  auto run = [this, function, p = std::move(p), done] {
-    const auto found = call(function, p);
-    if (!found.ok()) return found.status();
-    stored_clients all;
-    for (const postgresql::row r : *found) all.push_back(to_stored_client(r));
-    done(std::move(all));
-    return absl::OkStatus();
-  };
-  submit({std::move(run), std::move(done)});
+api::task<database_queries::stored_clients> database_queries::find_all(const char* function,
+                                                                       postgresql::parameters p) {
+  const postgresql::rows found = co_await query(function, std::move(p));
+  stored_clients all;
+  for (const postgresql::row r : found) all.push_back(to_stored_client(r));
+  co_return all;
+}
+
+api::task<std::optional<operate::stored_client>> database_queries::find_one(
+    const char* function, postgresql::parameters p) {
+  stored_clients all = co_await find_all(function, std::move(p));
+  if (all.empty()) co_return std::nullopt;
+  co_return std::move(all.front());
+}
+
+api::task<postgresql::rows> database_queries::query(const char* function,
+                                                    postgresql::parameters p) {
+  auto found = co_await api::callback<absl::StatusOr<postgresql::rows>>(
+      [&](auto& done) { execute(function, std::move(p), done); });
+  if (!found.ok()) co_return api::database_error(found.status());
+  co_return *std::move(found);
 }
 
 void database_queries::read_queue(const std::string& client_id, size_t most, queue_start front,

@@ -2,7 +2,7 @@
 // connection and a thread of their own, so that they delay no message. Unlike the calls of a lane
 // they are not repeated: during an outage they fail with the reason. Thread-safe.
 //
-//   queries.find("lamp", [](absl::StatusOr<std::optional<operate::stored_client>> found) { ... });
+//   const std::optional<operate::stored_client> found = co_await queries.find("lamp");
 #pragma once
 
 #include <absl/status/statusor.h>
@@ -33,24 +33,25 @@ class database_queries {
   database_queries(postgresql::database& db, postgresql::server to);
   ~database_queries() { stop(); }
 
-  void find(const std::string& client_id, reply<std::optional<operate::stored_client>> done);
+  // The tasks fail with api::database_error().
+  api::task<std::optional<operate::stored_client>> find(const std::string& client_id);
   // The same for a client ID or "$share/name/filter".
-  void find_receiver(const std::string& name, reply<std::optional<operate::stored_client>> done);
+  api::task<std::optional<operate::stored_client>> find_receiver(const std::string& name);
   // Uses prefix, contains, user and most of the query. With `filters`, lists only their
   // subscribers; without, a topic of the query is a filter that a subscription must overlap with.
   // If the search takes long, the page has what was found by then.
-  void list(operate::client_query what, std::vector<std::string> filters, std::string from,
-            reply<operate::offline_page> done);
+  api::task<operate::offline_page> list(operate::client_query what,
+                                        std::vector<std::string> filters, std::string from);
   // The client IDs of a user's persistent sessions, including those that a node has.
-  void list_of_user(const std::string& user, const std::string& after, size_t most,
-                    reply<std::vector<std::string>> done);
+  api::task<std::vector<std::string>> list_of_user(std::string user, std::string after,
+                                                   size_t most);
 
   using stored_clients = std::vector<operate::stored_client>;
   // The queues and drops of these sessions of this node. One that has ended is left out.
-  void summarize(const std::vector<std::pair<std::string, operate::backlog_facts>>& connected,
-                 reply<stored_clients> done);
+  api::task<stored_clients> summarize(
+      const std::vector<std::pair<std::string, operate::backlog_facts>>& connected);
   // Of the groups, the offline sessions and those of this node.
-  void most_dropped(size_t most, reply<stored_clients> done);
+  api::task<stored_clients> most_dropped(size_t most);
 
   // Adds the messages of the client's inbox from `front.sequence` on, up to `most` in all.
   void read_queue(const std::string& client_id, size_t most, queue_start front,
@@ -64,6 +65,7 @@ class database_queries {
 
   // Any function that can be repeated.
   void execute(const char* function, postgresql::parameters p, reply<postgresql::rows> done);
+  api::task<postgresql::rows> query(const char* function, postgresql::parameters p);
 
   void stop();
 
@@ -75,7 +77,9 @@ class database_queries {
     clock::time_point deadline = {};
   };
   void submit(job j);
-  void find_all(const char* function, postgresql::parameters p, reply<stored_clients> done);
+  api::task<stored_clients> find_all(const char* function, postgresql::parameters p);
+  api::task<std::optional<operate::stored_client>> find_one(const char* function,
+                                                            postgresql::parameters p);
   void work();
   absl::Status why_not(const job& j) const;
   absl::StatusOr<postgresql::rows> call(const char* function, const postgresql::parameters& p);
@@ -89,14 +93,6 @@ class database_queries {
   bool stopping_ = false;
   std::thread thread_;
 };
-
-// Awaits the query that `begin` starts with its callback, and fails with api::database_error().
-template <class T>
-api::task<T> await_query(std::function<void(const database_queries::reply<T>&)> begin) {
-  absl::StatusOr<T> found = co_await api::callback<absl::StatusOr<T>>(std::move(begin));
-  if (!found.ok()) co_return api::database_error(found.status());
-  co_return *std::move(found);
-}
 
 // The topic filters that match the topic. None if it has too many levels to enumerate them.
 std::optional<std::vector<std::string>> filters_matching(std::string_view topic);

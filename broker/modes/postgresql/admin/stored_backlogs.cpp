@@ -52,12 +52,10 @@ api::task<std::vector<receiver_backlog>> find_stored_backlogs(database_queries& 
   for (const auto& [name, group] : in_force->topics.shared_queues)
     for (const std::string& filter : group.filters)
       declared.push_back(inbox::group_key(mqtt::shared_filter{name, filter}.text()));
-  const postgresql::rows found = co_await await_query<postgresql::rows>([&](auto& done) {
-    queries.execute("describe_backlogs",
-                    postgresql::parameters(declared, static_cast<int64_t>(limits.total_bytes_max),
-                                           limits.counts_spools),
-                    done);
-  });
+  const postgresql::rows found = co_await queries.query(
+      "describe_backlogs",
+      postgresql::parameters(declared, static_cast<int64_t>(limits.total_bytes_max),
+                             limits.counts_spools));
   std::vector<receiver_backlog> all;
   for (const postgresql::row r : found) all.push_back(to_backlog(r, in_force->topics, limits));
   co_return all;

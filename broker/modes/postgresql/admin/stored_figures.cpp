@@ -49,27 +49,16 @@ bool lists_client(const std::vector<slow_subscriber>& all, const std::string& cl
   return std::ranges::find(all, client_id, &slow_subscriber::client_id) != all.end();
 }
 
-using connected_queues = std::vector<std::pair<std::string, operate::backlog_facts>>;
-
-api::task<stored_clients> read_summaries(database_queries& queries, connected_queues of) {
-  co_return co_await await_query<stored_clients>([&](auto& done) { queries.summarize(of, done); });
-}
-
-api::task<stored_clients> read_most_dropped(database_queries& queries, size_t most) {
-  co_return co_await await_query<stored_clients>(
-      [&](auto& done) { queries.most_dropped(most, done); });
-}
-
 }  // namespace
 
 template <class Figures>
 api::task<std::vector<Figures>> stored_figures::complete(std::vector<Figures> all) {
-  connected_queues stored;
+  std::vector<std::pair<std::string, operate::backlog_facts>> stored;
   for (const Figures& f : all)
     if (f.backlog.queue != 0) stored.emplace_back(f.client_id, f.backlog);
   if (stored.empty()) co_return all;
-  const stored_clients rows = co_await or_empty(
-      with_timeout(provider_, figures_timeout, read_summaries(queries_, std::move(stored))));
+  const stored_clients rows =
+      co_await or_empty(with_timeout(provider_, figures_timeout, queries_.summarize(stored)));
   std::map<std::string_view, const operate::stored_client*> by_id;
   for (const operate::stored_client& row : rows) by_id[row.client_id] = &row;
   for (Figures& f : all)
@@ -115,8 +104,8 @@ api::task<std::vector<slow_subscriber>> stored_figures::slowest(rank by, size_t 
 
 api::task<std::vector<slow_subscriber>> stored_figures::add_most_dropped(
     std::vector<slow_subscriber> all, size_t most) {
-  const stored_clients rows = co_await or_empty(
-      with_timeout(provider_, figures_timeout, read_most_dropped(queries_, most)));
+  const stored_clients rows =
+      co_await or_empty(with_timeout(provider_, figures_timeout, queries_.most_dropped(most)));
   std::vector<std::string> connected;
   for (const operate::stored_client& row : rows) {
     if (lists_client(all, row.client_id)) continue;

@@ -5,22 +5,6 @@
 
 namespace dunlin {
 
-api::task<std::optional<operate::stored_client>> stored_state::find_client(std::string id) {
-  co_return co_await await_query<std::optional<operate::stored_client>>(
-      [&](auto& done) { queries_.find(id, done); });
-}
-
-api::task<std::optional<operate::stored_client>> stored_state::find_receiver(std::string name) {
-  co_return co_await await_query<std::optional<operate::stored_client>>(
-      [&](auto& done) { queries_.find_receiver(name, done); });
-}
-
-api::task<std::vector<std::string>> stored_state::sessions_of(std::string user, std::string after,
-                                                              size_t most) {
-  co_return co_await await_query<std::vector<std::string>>(
-      [&](auto& done) { queries_.list_of_user(user, after, most, done); });
-}
-
 api::task<operate::offline_page> stored_state::offline_clients(operate::client_query what,
                                                                std::string place) {
   std::vector<std::string> filters;
@@ -38,8 +22,7 @@ api::task<operate::offline_page> stored_state::offline_clients(operate::client_q
         matching ? *std::move(matching) : node_.inboxes->routes.load()->candidates(what.topic);
     if (filters.empty()) co_return {};
   }
-  co_return co_await await_query<operate::offline_page>(
-      [&](auto& done) { queries_.list(what, std::move(filters), place, done); });
+  co_return co_await queries_.list(std::move(what), std::move(filters), std::move(place));
 }
 
 api::task<std::vector<operate::receiver_backlog>> stored_state::backlogs() {

@@ -17,12 +17,18 @@ class stored_state final : public api::database_provider {
       : node_(n), db_(db), status_(status), queries_(status.queries()), sessions_(sessions) {}
 
   api::Database status() const override { return status_.describe(); }
-  api::task<std::optional<operate::stored_client>> find_client(std::string id) override;
-  api::task<std::optional<operate::stored_client>> find_receiver(std::string name) override;
+  api::task<std::optional<operate::stored_client>> find_client(std::string id) override {
+    return queries_.find(id);
+  }
+  api::task<std::optional<operate::stored_client>> find_receiver(std::string name) override {
+    return queries_.find_receiver(name);
+  }
   api::task<operate::offline_page> offline_clients(operate::client_query what,
                                                    std::string place) override;
   api::task<std::vector<std::string>> sessions_of(std::string user, std::string after,
-                                                  size_t most) override;
+                                                  size_t most) override {
+    return queries_.list_of_user(std::move(user), std::move(after), most);
+  }
   api::task<api::Audit> audit(api::audit_query what) override {
     return status_.audit().read(std::move(what));
   }
