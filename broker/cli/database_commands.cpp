@@ -44,8 +44,7 @@ int database_restored(const loaded_config& c, bool json) {
 }
 
 int print_database_schema(const std::string& owner, bool json) {
-  const std::string sql =
-      "BEGIN;\n" + postgresql::install_script(postgresql::sql_files(), owner) + ";\nCOMMIT;\n";
+  const std::string sql = "BEGIN;\n" + postgresql::install_script(owner) + ";\nCOMMIT;\n";
   std::cout << (json ? json_object().text("sql", sql).line() : sql);
   return ok;
 }

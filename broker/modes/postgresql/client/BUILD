@@ -5,13 +5,18 @@ genrule(
     name = "sql_texts",
     srcs = ["//broker/modes/postgresql/sql"],
     outs = ["sql_files.cpp"],
-    cmd = """{
+    cmd = """
+    embed() { # function, sed script, files...
+      echo "std::span<const sql_file> $$1() { static constexpr sql_file all[] = {"
+      for f in "$${@:3}"; do printf '{"%s", R"~~~~(' $$(basename $$f); sed "$$2" $$f; echo ')~~~~"},'; done
+      echo '}; return all; }'
+    }
+    {
       echo '#include "broker/modes/postgresql/client/schema.hpp"'
       echo 'namespace dunlin::postgresql {'
-      echo 'std::span<const sql_file> sql_files() {'
-      echo 'static constexpr sql_file all[] = {'
-      for f in $(SRCS); do printf '{"%s", R"~~~~(' $$(basename $$f); cat $$f; echo ')~~~~"},'; done
-      echo '}; return all; } }'
+      embed migration_files '/^CREATE FUNCTION/,$$d' $(SRCS)
+      embed function_files '/^CREATE FUNCTION/,$$!d' $(SRCS)
+      echo '}'
     } > $@""",
 )
 

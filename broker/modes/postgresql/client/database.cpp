@@ -60,7 +60,7 @@ std::string to_label(std::string_view bytes) {
 
 database::database(options o)
     : options_(std::move(o)),
-      schema_(function_schema(options_.files)),
+      schema_(function_schema()),
       process_(key_of(crypto::random_bytes(16))),
       connection_(options_.to, "dunlin beat"),
       lease_(options_.times) {
@@ -152,7 +152,7 @@ absl::Status database::connect_lanes() {
 absl::Status database::join() {
   absl::Status status = check_not_replaced(connection_, options_.cluster);
   if (status.ok()) status = check_not_being_restored(connection_);
-  if (status.ok()) status = install_schema(connection_, options_.files);
+  if (status.ok()) status = install_schema(connection_);
   if (status.ok()) status = check_protections(connection_, schema_, options_.cluster);
   if (status.ok() && !options_.replicated_storage && !options_.asynchronous_commit)
     status = check_first_standby(connection_, options_.to);
@@ -180,7 +180,7 @@ absl::Status database::check_lost_schema() {
                                        parameters(process_));
   if (!own.ok() && !absl::IsNotFound(own.status())) return own.status();
   if (!returned_true(own)) return absl::DataLossError("the database has lost Dunlin's schema");
-  return install_schema(connection_, options_.files);
+  return install_schema(connection_);
 }
 
 // Why a lane has had no connection for a while, although the beats have succeeded.

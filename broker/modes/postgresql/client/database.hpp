@@ -71,7 +71,6 @@ class database {
     bool replicated_storage = false;   // stands for a synchronous standby
     bool asynchronous_commit = false;  // the configuration accepts the loss of commits
     lease_times times{};
-    std::span<const sql_file> files = sql_files();
   };
   explicit database(options o);
   ~database() { stop(); }

@@ -12,15 +12,6 @@ namespace {
 
 constexpr std::chrono::milliseconds install_timeout{60'000};
 
-std::string_view migration_of(const sql_file& file) {
-  if (file.text.starts_with("CREATE FUNCTION")) return {};
-  return file.text.substr(0, file.text.find("\nCREATE FUNCTION"));
-}
-
-std::string_view functions_of(const sql_file& file) {
-  return file.text.substr(migration_of(file).size());
-}
-
 std::string constant_functions() {
   std::string sql;
   for (const auto& [name, value] : sql_constants)
@@ -64,11 +55,11 @@ END IF;
 )";
 
 std::string migration_step(const sql_file& file) {
-  const std::string name(file.name), digest = digest_of(migration_of(file));
+  const std::string name(file.name), digest = digest_of(file.text);
   return "SELECT digest INTO applied FROM migration WHERE name = '" + name + "';\n" +
-         "IF NOT FOUND THEN\n" + execute_statement(migration_of(file)) +
-         "INSERT INTO migration VALUES ('" + name + "', '" + digest + "');\n" +
-         "ELSIF applied <> '" + digest + "' THEN RAISE 'the tables of " + name +
+         "IF NOT FOUND THEN\n" + execute_statement(file.text) + "INSERT INTO migration VALUES ('" +
+         name + "', '" + digest + "');\n" + "ELSIF applied <> '" + digest +
+         "' THEN RAISE 'the tables of " + name +
          " were created by an incompatible build of Dunlin; run that build, or use an empty "
          "database' USING ERRCODE = 'DN003'; END IF;\n";
 }
@@ -84,17 +75,17 @@ std::string owner_prologue(const std::string& schema, std::string_view owner) {
 
 }  // namespace
 
-std::string function_schema(std::span<const sql_file> files) {
+std::string function_schema() {
   std::string all = constant_functions();
-  for (const sql_file& file : files) all += functions_of(file);
+  for (const sql_file& file : function_files()) all += file.text;
   return "dunlin_v" + std::to_string(schema_version) + "_" + digest_of(all);
 }
 
-std::string install_script(std::span<const sql_file> files, std::string_view owner) {
-  const std::string schema = function_schema(files);
+std::string install_script(std::string_view owner) {
+  const std::string schema = function_schema();
   std::string script = owner.empty() ? "" : owner_prologue(schema, owner);
   script += install_prologue;
-  for (const sql_file& file : files) script += migration_step(file);
+  for (const sql_file& file : migration_files()) script += migration_step(file);
   script += "IF (SELECT oldest_reader FROM cluster) > " + std::to_string(schema_version) +
             " THEN RAISE 'a newer release of Dunlin has upgraded the schema; upgrade this node' "
             "USING ERRCODE = 'DN003'; END IF;\n";
@@ -102,7 +93,7 @@ std::string install_script(std::span<const sql_file> files, std::string_view own
   script += "ELSIF to_regproc('" + schema + ".beat') IS NOT NULL THEN RETURN; END IF;\n";
   script += "SET LOCAL search_path = " + schema + ", dunlin;\n";
   script += execute_statement(constant_functions());
-  for (const sql_file& file : files) script += execute_statement(functions_of(file));
+  for (const sql_file& file : function_files()) script += execute_statement(file.text);
   // A plan that cannot avoid a disabled scan type looks costly enough to be compiled each time.
   script += "FOR f IN SELECT oid FROM pg_proc WHERE pronamespace = '" + schema +
             "'::regnamespace AND obj_description(oid, 'pg_proc') IS DISTINCT FROM 'inherits' "
@@ -115,8 +106,8 @@ std::string install_script(std::span<const sql_file> files, std::string_view own
   return script + "END LOOP;\nEND $install$";
 }
 
-absl::Status install_schema(connection& c, std::span<const sql_file> files) {
-  return c.execute_script(install_script(files), install_timeout);
+absl::Status install_schema(connection& c) {
+  return c.execute_script(install_script(), install_timeout);
 }
 
 }  // namespace dunlin::postgresql
