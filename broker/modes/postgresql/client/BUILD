@@ -1,21 +1,24 @@
 load("//tools/bazel:cc.bzl", "dunlin_library")
 
-# The files of ../sql/ as texts in the program, in the order of their names.
+# The files of ../sql/ as texts in the program.
 genrule(
     name = "sql_texts",
-    srcs = ["//broker/modes/postgresql/sql"],
+    srcs = [
+        "//broker/modes/postgresql/sql:functions",
+        "//broker/modes/postgresql/sql:migrations",
+    ],
     outs = ["sql_files.cpp"],
     cmd = """
-    embed() { # function, sed script, files...
+    embed() { # function, files...
       echo "std::span<const sql_file> $$1() { static constexpr sql_file all[] = {"
-      for f in "$${@:3}"; do printf '{"%s", R"~~~~(' $$(basename $$f); sed "$$2" $$f; echo ')~~~~"},'; done
+      for f in "$${@:2}"; do printf '{"%s", R"~~~~(' $$(basename $$f); cat $$f; echo ')~~~~"},'; done
       echo '}; return all; }'
     }
     {
       echo '#include "broker/modes/postgresql/client/schema.hpp"'
       echo 'namespace dunlin::postgresql {'
-      embed migration_files '/^CREATE FUNCTION/,$$d' $(SRCS)
-      embed function_files '/^CREATE FUNCTION/,$$!d' $(SRCS)
+      embed migration_files $(locations //broker/modes/postgresql/sql:migrations)
+      embed function_files $(locations //broker/modes/postgresql/sql:functions)
       echo '}'
     } > $@""",
 )

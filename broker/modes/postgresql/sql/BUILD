@@ -1,5 +1,15 @@
+package(default_visibility = ["//broker/modes/postgresql/client:__pkg__"])
+
 filegroup(
-    name = "sql",
-    srcs = glob(["*.sql"]),
-    visibility = ["//broker/modes/postgresql/client:__pkg__"],
+    name = "migrations",
+    srcs = glob(["migrations/*.sql"]),
+)
+
+# A type must exist before a function uses it. The order of the other files does not matter.
+filegroup(
+    name = "functions",
+    srcs = ["functions/types.sql"] + glob(
+        ["functions/*.sql"],
+        exclude = ["functions/types.sql"],
+    ),
 )

@@ -1,0 +1,1 @@
+-- Empty. Released databases list this name.
