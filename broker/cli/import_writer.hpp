@@ -1,6 +1,6 @@
 // Writes what a disk-mode node has stored into PostgreSQL
-// (broker/modes/postgresql/sql/41_import.sql), in transactions that each hold whole sessions. After
-// an error it writes nothing more.
+// (broker/modes/postgresql/sql/functions/import.sql), in transactions that each hold whole
+// sessions. After an error it writes nothing more.
 //
 //   import_writer w(config);
 //   w.begin();  w.add_store(*inspection);  if (!w.status().ok()) ...

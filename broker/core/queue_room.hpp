@@ -1,4 +1,5 @@
-// How long a stored queue without a cap may grow. Pure; sql/99_d_backlogs.sql has the same rules.
+// How long a stored queue without a cap may grow. Pure; sql/functions/backlogs.sql has the same
+// rules.
 //
 // A queue's capacity (limits.queue_messages_max and queue_bytes_max) bounds only its *growth*: the
 // length above its *base*. Back-pressure also sees only the growth. While nothing can slow the

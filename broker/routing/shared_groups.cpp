@@ -15,7 +15,7 @@ std::string key_of(const core::shared_text& name, const core::filter_ptr& filter
   return key.append(filter.view());
 }
 
-// The member to which deal() in modes/postgresql/sql/23_groups.sql gives the same publisher's QoS 1
+// The member to which deal() in sql/functions/hash_groups.sql gives the same publisher's QoS 1
 // and 2 messages. Null: no member is connected.
 group::member* pick_as_database(group& g, bool sticky, uint64_t hash) {
   constexpr uint64_t prime = 0x7FFF'FFFF;

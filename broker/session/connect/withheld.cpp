@@ -14,7 +14,7 @@
 namespace dunlin {
 namespace {
 
-// purge_inbox() in broker/modes/postgresql/sql/25_purge.sql knows it too.
+// purge_inbox() in broker/modes/postgresql/sql/functions/purge.sql knows it too.
 constexpr std::string_view withheld_prefix = "$withheld/";
 constexpr int64_t withheld_ms = int64_t{24} * 3'600'000;
 

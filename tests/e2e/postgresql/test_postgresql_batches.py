@@ -1,4 +1,4 @@
-"""A batch leaves the same rows as its elements one by one (sql/26_batches.sql)."""
+"""A batch leaves the same rows as its elements one by one (sql/functions/batches.sql)."""
 
 import re
 

@@ -1,4 +1,4 @@
-// 99_d_backlogs.sql and 99_f_blocked_groups.sql. The count of messages is exact here, and there are
+// backlogs.sql and find_room_of_groups(). The count of messages is exact here, and there are
 // no spools and no old nodes.
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-// 80_drops.sql, and the room of queues in 21_inboxes.sql
+// drops.sql, and the room of queues in inboxes.sql
 #include <algorithm>
 #include <utility>
 

@@ -1,4 +1,4 @@
-// 21_inboxes.sql and 22_retained_and_delayed.sql
+// inboxes.sql and retained_and_delayed.sql
 #include <algorithm>
 #include <cstdlib>
 

@@ -1,4 +1,4 @@
-// 10_nodes.sql, 20_sessions.sql and 24_subscriptions.sql
+// nodes.sql, sessions.sql and subscriptions.sql
 #include <algorithm>
 #include <functional>
 

@@ -1,5 +1,5 @@
-// Copies the node's audit log to PostgreSQL (sql/96_audit.sql), and reads that of all nodes. No
-// request waits for the copy: operators must be able to act during an outage. Thread-safe.
+// Copies the node's audit log to PostgreSQL (sql/functions/audit.sql), and reads that of all nodes.
+// No request waits for the copy: operators must be able to act during an outage. Thread-safe.
 #pragma once
 
 #include <condition_variable>

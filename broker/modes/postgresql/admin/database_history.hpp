@@ -1,4 +1,5 @@
-// History in PostgreSQL (sql/95_history.sql). It has its own connection, so it delays no message.
+// History in PostgreSQL (sql/functions/history.sql). It has its own connection, so it delays no
+// message.
 #pragma once
 
 #include <memory>

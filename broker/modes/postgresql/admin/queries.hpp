@@ -1,4 +1,4 @@
-// Operators' queries of the database (broker/modes/postgresql/sql/40_operator.sql). They have a
+// Operators' queries of the database (sql/functions/operator.sql). They have a
 // connection and a thread of their own, so that they delay no message. Unlike the calls of a lane
 // they are not repeated: during an outage they fail with the reason. Thread-safe.
 //

@@ -18,7 +18,7 @@ namespace dunlin {
 
 class shared_items {
  public:
-  enum class family : uint8_t { catalog = 1, bans = 2 };  // 3: sql/70_faults.sql
+  enum class family : uint8_t { catalog = 1, bans = 2 };  // 3: sql/functions/joining.sql
   struct item {
     std::string name;
     uint64_t stamp = 0;
@@ -33,7 +33,7 @@ class shared_items {
   shared_items(postgresql::database& db, family f, apply a, expiry e = nullptr)
       : db_(db), family_(f), apply_(std::move(a)), expiry_of_(e) {}
 
-  // The arguments of put_items() in sql/30_items.sql, after the node.
+  // The arguments of put_items() in sql/functions/items.sql, after the node.
   static postgresql::parameters to_parameters(family f, const std::vector<item>& all);
   void put(const std::vector<item>& all, std::function<void()> committed);
   // Commits the items, unless one of them has changed after the version `seen`: then it reports

@@ -1,4 +1,4 @@
-// The longest queues in the database (sql/99_h_longest_backlogs.sql). For api::backlog_board.
+// The longest queues in the database (sql/functions/census.sql). For api::backlog_board.
 #pragma once
 
 #include "broker/config/settings/settings.hpp"

@@ -102,7 +102,8 @@ class database {
   bool wait_for_lease(std::chrono::milliseconds at_most);
   int32_t node_id() const { return node_id_; }  // 0 until the node has joined
   key cluster_id() const;                       // identifies the database, once node_id() is known
-  // Whether the sum of count_bytes() (sql/10_nodes.sql) had reached bytes_max at the last beat.
+  // Whether the sum of count_bytes() (sql/functions/writes.sql) had reached bytes_max at the last
+  // beat.
   bool is_full() const { return is_full_; }
   cluster_view view() const;
   database_health health() const;

@@ -1,6 +1,6 @@
-// What a node has to load or do, as a heartbeat reports it twice a second (sql/92_heartbeat.sql).
-// It saves an idle node the calls that would find nothing. The defaults stand for an unknown state,
-// in which the node makes all of them.
+// What a node has to load or do, as a heartbeat reports it twice a second
+// (sql/functions/nodes.sql). It saves an idle node the calls that would find nothing. The defaults
+// stand for an unknown state, in which the node makes all of them.
 #pragma once
 
 #include <cstdint>

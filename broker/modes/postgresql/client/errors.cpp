@@ -16,7 +16,7 @@ struct sqlstate_meaning {
 };
 
 // The first match applies. The codes that begin with DN are raised by ../sql/. is_data_error() in
-// 70_faults.sql has the same classes.
+// functions/failed_sessions.sql has the same classes.
 constexpr auto sqlstate_meanings = [] {
   using enum absl::StatusCode;
   constexpr std::string_view damaged = "a table or index is damaged: reindex, fail over or restore";

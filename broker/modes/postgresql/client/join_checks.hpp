@@ -1,5 +1,5 @@
 // What a node checks and repairs before it joins: that the database is its cluster's, and is not
-// in the middle of a restore. 70_faults.sql has the rules.
+// in the middle of a restore. sql/functions/joining.sql has the rules.
 #pragma once
 
 #include <absl/status/status.h>

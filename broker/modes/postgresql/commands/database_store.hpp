@@ -1,5 +1,5 @@
-// The commands of a cluster, in PostgreSQL (../sql/93_commands.sql). Its calls share the lane of
-// the spools, and wait through an outage.
+// The commands of a cluster, in PostgreSQL (../sql/functions/commands.sql). Its calls share the
+// lane of the spools, and wait through an outage.
 #pragma once
 
 #include <memory>

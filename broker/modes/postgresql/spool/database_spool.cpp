@@ -226,7 +226,8 @@ void database_spool::survey(std::function<void(absl::StatusOr<totals>)> answer) 
   db_.kept().read("survey_spools", {}, std::move(decode));
 }
 
-// The last quarter is left to sessions, whose offline queues stop at 15/16 (sql/21_inboxes.sql).
+// The last quarter is left to sessions, whose offline queues stop at 15/16
+// (sql/functions/inboxes.sql).
 // Without a cap, queues can be long. Then the last eighth is left to short ones, but spools still
 // get a quarter of that: refusing their messages would free little.
 void database_spool::note_total(std::optional<uint64_t> bytes, bool has_queue_cap) {

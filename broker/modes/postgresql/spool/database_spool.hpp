@@ -1,4 +1,4 @@
-// The spool of store.sessions: postgresql (sql/50_spools.sql). Thread-safe.
+// The spool of store.sessions: postgresql (sql/functions/spools.sql). Thread-safe.
 //
 // Each process begins with an empty spool and a new source for each rule. What it leaves behind is
 // adopted by another one (takeover.hpp). The dead letters of a rule are one list for all nodes.

@@ -21,7 +21,7 @@ inline postgresql::parameters limit_parameters(const queue_limits& l) {
       named("total_bytes_max", as_limit(l.total_bytes_max)));
 }
 
-// For find_capacity() in sql/23_groups.sql.
+// For find_capacity() in sql/functions/groups.sql.
 inline postgresql::parameters capacity_parameters(const queue_limits& l) {
   using postgresql::named;
   const auto messages = [](const group_capacity& g) { return as_limit(g.most.messages); };

@@ -2,7 +2,7 @@
 //
 // A chunk is a sequence of deliveries. A delivery is one byte of flags, of which the lowest two are
 // its QoS (the SQL reads them), then its subscription identifiers if it has any, then its message.
-// sql/25_purge.sql also finds the topics.
+// sql/functions/purge.sql also finds the topics.
 //
 // `offset_ms` is the Unix time when the reactors' clock shows 0: expiry is stored as Unix time.
 #pragma once
@@ -32,7 +32,7 @@ int64_t expiry_of(const mqtt::message& m, int64_t offset_ms);
 void add_subscription_id(core::delivery& d, uint32_t id);
 
 // What a member's subscription does to the messages that it takes from a group.
-// sql/23_groups.sql writes this too.
+// sql/functions/groups.sql writes this too.
 std::string pack_member(const core::subscription& s, uint32_t share);
 void apply_member(std::string_view member, core::delivery& d);
 

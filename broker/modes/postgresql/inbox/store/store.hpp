@@ -1,5 +1,5 @@
 // The database's calls for sessions, as plain values and callbacks. postgresql_store.hpp implements
-// it with broker/modes/postgresql/sql/2*.sql.
+// it with broker/modes/postgresql/sql/functions/.
 //
 // Each call is one transaction, happens exactly once, and is repeated through outages and errors.
 // Only a session whose own rows cause an error is left out (containing_store.hpp). A callback runs
@@ -304,7 +304,7 @@ struct chunk {
   std::string member = {};  // pack.hpp; empty unless it was taken from a group
   std::string messages = {};
 };
-// Messages that the owner passes without sending them (sql/99_l_withheld.sql).
+// Messages that the owner passes without sending them (sql/functions/withheld.sql).
 struct withheld_chunk {
   int64_t queue = 0;
   uint64_t first = 0;  // the position of its first message

@@ -1,4 +1,4 @@
-// The arguments of subscribe() in sql/24_subscriptions.sql, for a node and for an import.
+// The arguments of subscribe() in sql/functions/subscriptions.sql, for a node and for an import.
 #include <utility>
 
 #include "broker/modes/postgresql/client/sql_constants.hpp"

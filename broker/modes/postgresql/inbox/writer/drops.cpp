@@ -13,7 +13,7 @@
 namespace dunlin::inbox {
 namespace {
 
-constexpr std::string_view purge_prefix = "purged ";  // sql/25_purge.sql
+constexpr std::string_view purge_prefix = "purged ";  // sql/functions/purge.sql
 
 // An event does not own its reason.
 std::string_view lasting_reason(const std::string& reason) {

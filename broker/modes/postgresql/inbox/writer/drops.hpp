@@ -1,5 +1,5 @@
-// Accounts for the messages that do not reach their session (sql/80_drops.sql). A part of the
-// writer.
+// Accounts for the messages that do not reach their session (sql/functions/drops.sql). A part of
+// the writer.
 //
 // Once a second it adds what connected sessions have dropped to their rows, lets the database
 // delete expired messages, and takes the sessions that have ended there. One node takes each of

@@ -1,4 +1,4 @@
--- The queues whose publishers wait (broker/modes/postgresql/inbox/back_pressure.hpp).
+-- The queues whose publishers wait (broker/modes/postgresql/inbox/writer/back_pressure.hpp).
 
 -- The sessions and groups among `ids` that are over half full while only the broker delays their
 -- delivery. `removed` rises as their messages leave.
@@ -51,7 +51,7 @@ BEGIN
   END LOOP;
 END $$;
 
--- Declared groups that block their publishers (broker/modes/postgresql/inbox/group_gates.hpp).
+-- Declared groups that block their publishers (broker/modes/postgresql/inbox/writer/group_gates.hpp).
 
 -- What each group can take before append_to_groups() would find it full. The columns are those of
 -- group_room in store.hpp.

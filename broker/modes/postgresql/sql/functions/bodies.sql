@@ -1,4 +1,4 @@
--- Messages with many receivers, which are stored once. ../migrations/81_bodies.sql says how they are counted.
+-- Messages with many receivers, which are stored once. migrations/81_bodies.sql says how they are counted.
 
 -- Returns the id of a body with this message. The slices of a broadcast find the body of the first
 -- one. The lock keeps sweep_bodies() from deleting it before the caller's chunks are committed.

@@ -1,5 +1,5 @@
 -- Messages that do not reach their session: the counts in its row, the sweep of expired messages,
--- and the ends of sessions (broker/modes/postgresql/inbox/drops.hpp).
+-- and the ends of sessions (broker/modes/postgresql/inbox/writer/drops.hpp).
 
 CREATE FUNCTION unix_ms(t timestamptz) RETURNS bigint LANGUAGE sql STABLE
   AS $$ SELECT (extract(epoch FROM t) * 1000)::bigint $$;

@@ -1,4 +1,4 @@
--- Sessions whose rows cause errors (broker/modes/postgresql/inbox/fault_search.hpp).
+-- Sessions whose rows cause errors (broker/modes/postgresql/inbox/store/fault_search.hpp).
 
 CREATE FUNCTION is_data_error(state text) RETURNS bool LANGUAGE plpgsql AS $$
 BEGIN

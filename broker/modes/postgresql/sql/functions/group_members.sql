@@ -100,7 +100,7 @@ BEGIN
   UPDATE session SET messages = messages - moved.count, bytes = bytes - moved.size WHERE id = member_id;
 END $$;
 
--- Members that are offline (broker/modes/postgresql/inbox/absent_members.hpp). One that has
+-- Members that are offline (broker/modes/postgresql/inbox/groups/absent_members.hpp). One that has
 -- unsubscribed has no subscription by which its group could find it. So it leaves mail of kind 'l' for
 -- the node -1, which no release reads as its own: its id, then those groups, and its claim.
 CREATE FUNCTION note_left_groups(s session) RETURNS void LANGUAGE plpgsql AS $$

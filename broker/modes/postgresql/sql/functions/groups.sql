@@ -1,8 +1,8 @@
--- Shared subscriptions with an inbox of their own (broker/modes/postgresql/inbox/groups.hpp).
+-- Shared subscriptions with an inbox of their own (broker/modes/postgresql/inbox/groups/groups.hpp).
 
 -- A part of append(), which has locked the groups. Each message becomes a chunk. `long_ids` are the
 -- groups that may be over half full. `losers` and `loser` are as in the result of append(). The
--- `blocking_groups` take every message (99_f_blocked_groups.sql).
+-- `blocking_groups` take every message (back_pressure.sql).
 CREATE FUNCTION append_to_groups(ids uuid[], queues bigint[], packs bytea[], expiries bigint[],
                                  affinities bigint[], usual_messages_max bigint, usual_bytes_max bigint,
                                  share_prefixes bytea[], share_messages bigint[], share_bytes bigint[],
@@ -157,7 +157,7 @@ BEGIN
 END $$;
 
 -- Moves messages from groups into the queues of members. Returns for each: how many, `next`, and
--- whether deal() has made progress instead (99_e_hash_groups.sql).
+-- whether deal() has made progress instead (hash_groups.sql).
 CREATE FUNCTION take(n int, groups uuid[], members uuid[], claims bigint[], counts int[],
                      member_options bytea[], messages_max bigint, window_max bigint, bytes_max bigint,
                      drops_oldest bool, total_bytes_max bigint) RETURNS bytea
@@ -208,7 +208,7 @@ BEGIN
   RETURN result;
 END $$;
 
--- See declaring_member in broker/modes/postgresql/inbox/store.hpp.
+-- See declaring_member in broker/modes/postgresql/inbox/store/store.hpp.
 CREATE FUNCTION is_declared(group_id uuid) RETURNS bool LANGUAGE plpgsql AS $$
 BEGIN
   RETURN EXISTS (SELECT FROM subscription

@@ -1,4 +1,4 @@
--- Groups whose strategy selects the member for each message. take() in 23_groups.sql calls deal().
+-- Groups whose strategy selects the member for each message. take() in groups.sql calls deal().
 
 -- Whether a member has less than dealt_max().
 CREATE FUNCTION has_room(messages bigint, bytes bigint, messages_max bigint, bytes_max bigint)

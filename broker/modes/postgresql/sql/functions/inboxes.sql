@@ -1,7 +1,7 @@
--- The path of a message: match, append, poll. The tables are in 20_sessions.sql.
+-- The path of a message: match, append, poll.
 
 -- The subscriptions with each key after the given session, and the stored sessions among `clients`.
--- `at` counts the keys from 1, and the clients from -1 down. 24_subscriptions.sql explains `server`.
+-- `at` counts the keys from 1, and the clients from -1 down. subscriptions.sql explains `server`.
 CREATE FUNCTION match_subscriptions(keys uuid[], afters uuid[], page int, clients uuid[], server bigint)
 RETURNS TABLE(at int, session uuid, queue bigint, options int, identifier int, group_filter bytea)
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET enable_hashjoin = off
@@ -100,7 +100,7 @@ END $$;
 --
 -- Returns the expired and the dropped messages; how many clients and groups have lost some, and of the
 -- last one whether it is connected and its name; the number of crowded queues, and these; the same for the ids of
--- lagging queues (97_back_pressure.sql); the number of
+-- lagging queues (back_pressure.sql); the number of
 -- mails, and the node and id of each; the number of queues that lacked room, and each with the number
 -- of messages that it took; the number of skipped queues, and these;
 -- then for each queue with an owner that has taken messages:

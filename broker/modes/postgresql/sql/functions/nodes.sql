@@ -77,7 +77,7 @@ END $$;
 
 -- Expels node `n` unless it has beaten since `seen`; with NULL, in any case. Deleting its lanes waits
 -- for its open writes, so whoever sees the expulsion sees all that the node has ever acknowledged.
--- 99_n_fence.sql explains `only_fences`.
+-- "Fencing" below explains `only_fences`.
 CREATE FUNCTION expel(n int, seen bigint, only_fences bool DEFAULT false) RETURNS bool
 LANGUAGE plpgsql SET lock_timeout = '1s' AS $$
 DECLARE counted bigint;
@@ -147,6 +147,8 @@ BEGIN
 END $$;
 
 -- Fencing -------------------------------------------------------------------------------------------
+-- Nodes whose process seems to have ended. decisions/2027-01-05-fence-at-once-and-expel-later.md
+--
 -- A fenced node can neither write nor beat, so claim() takes its sessions. Its lease may still run,
 -- so everything else waits for its expulsion.
 

@@ -5,7 +5,7 @@ CREATE FUNCTION little_endian_int(bytes bytea, at int) RETURNS int LANGUAGE sql 
   SELECT get_byte(bytes, at) + get_byte(bytes, at + 1) * 256 + get_byte(bytes, at + 2) * 65536
     + get_byte(bytes, at + 3) * 16777216 $$;
 
--- Reads the delivery at offset `at` of a chunk (broker/modes/postgresql/inbox/pack.cpp).
+-- Reads the delivery at offset `at` of a chunk (broker/modes/postgresql/inbox/store/pack.cpp).
 CREATE FUNCTION read_delivery(pack bytea, INOUT at int, OUT topic text) LANGUAGE plpgsql AS $$
 DECLARE
   has_identifiers constant int := 8; has_expiry constant int := 8; has_properties constant int := 16;

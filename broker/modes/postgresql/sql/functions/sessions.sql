@@ -1,4 +1,4 @@
--- Who owns a session: claim, release and sweep. broker/modes/postgresql/inbox/store.hpp describes each call.
+-- Who owns a session: claim, release and sweep. broker/modes/postgresql/inbox/store/store.hpp describes each call.
 -- Arrays of sessions arrive sorted by id, which is the lock order.
 
 -- The plans of these functions are cached while the tables may still be empty. Hence the settings,
@@ -98,7 +98,7 @@ BEGIN
     AND (s.messages > 0 OR EXISTS (SELECT FROM subscription WHERE queue = s.queue));
 END $$;
 
--- For each session: outcome (claim_outcome in broker/modes/postgresql/inbox/store.hpp), owner, queue and claim.
+-- For each session: outcome (claim_outcome in broker/modes/postgresql/inbox/store/store.hpp), owner, queue and claim.
 -- After `foreign` follows the user name, with its length.
 -- The sessions that it has not reached in time have no result, or the outcome `deferred`.
 CREATE FUNCTION claim(n int, ids uuid[], client_ids bytea[], users bytea[], clean bool[],
@@ -429,7 +429,7 @@ BEGIN
 END $$;
 
 -- Part of drop_queue(). Deletes the chunks of a short queue, and leaves those of a long or damaged
--- one to the sweep. They count in queued_bytes() until they are deleted, as 81_bodies.sql expects.
+-- one to the sweep. They count in queued_bytes() until they are deleted, as count_body_once() expects.
 CREATE FUNCTION drop_chunks(s session) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
   IF (s.messages <= 32 AND s.bytes <= 65536 OR s.bytes <= 1024)

@@ -1,4 +1,4 @@
--- Subscriptions and their routes (broker/modes/postgresql/inbox/subscriptions.hpp). The tables are in 20_sessions.sql.
+-- Subscriptions and their routes (broker/modes/postgresql/inbox/subscriptions.hpp).
 --
 -- SUBACK waits until every node has loaded the version of the routes that subscribe() has returned.
 -- The version rises when routes are added or removed, and when another server has become the primary.

@@ -1,4 +1,4 @@
--- Nodes, their leases, and the fence around every write. schema.hpp says how a file is applied.
+-- Nodes, their leases, and the fence around every write. client/schema.hpp says how a file is applied.
 
 -- One row. `bytes` is the part of queued_bytes() that was counted by lanes that no longer exist.
 CREATE TABLE cluster(
@@ -7,7 +7,7 @@ CREATE TABLE cluster(
   bytes bigint NOT NULL DEFAULT 0);
 INSERT INTO cluster(oldest_reader) VALUES (1);
 
--- One row. 24_subscriptions.sql explains it.
+-- One row. functions/subscriptions.sql explains it.
 CREATE TABLE routes_version(
   version bigint NOT NULL,
   pruned bigint NOT NULL DEFAULT 0,     -- the last version that removed routes

@@ -1,4 +1,4 @@
--- Sessions: their tables, and who owns them. broker/modes/postgresql/inbox/store.hpp describes each call.
+-- Sessions, their subscriptions and their queues.
 
 -- Numbers each claim. A queue is named by the claim that created it, so a late append misses.
 CREATE SEQUENCE claim_number;
@@ -22,7 +22,7 @@ CREATE TABLE session(
   due timestamptz,                      -- when the sweep looks at it
   acked_at timestamptz,                 -- when its owner last reported progress
   node int,                             -- its owner; NULL: offline
-  flags int NOT NULL DEFAULT 0,         -- session_flags in broker/modes/postgresql/inbox/store.hpp
+  flags int NOT NULL DEFAULT 0,         -- session_flags in broker/modes/postgresql/inbox/store/store.hpp
   stored bool NOT NULL,                 -- it has an inbox
   fits bool NOT NULL DEFAULT true,      -- the last append did; RETURNING cannot see old values
   waiting int[],                        -- nodes to notify when it is released
@@ -58,7 +58,7 @@ CREATE TABLE route(
   shape bytea NOT NULL,
   group_filter bytea NOT NULL);
 
--- The messages at the positions from last - count up to last, packed (broker/modes/postgresql/inbox/pack.hpp).
+-- The messages at the positions from last - count up to last, packed (broker/modes/postgresql/inbox/store/pack.hpp).
 CREATE TABLE chunk(
   queue bigint,
   last bigint,
@@ -81,8 +81,8 @@ EXCEPTION WHEN feature_not_supported THEN
 END $$;
 CREATE INDEX ON chunk(body) WHERE body IS NOT NULL;
 
--- A message with many receivers. The sweep deletes it when no chunk refers to it.
 CREATE SEQUENCE body_number;
+-- A message with many receivers. The sweep deletes it when no chunk refers to it.
 CREATE TABLE body(
   id bigint PRIMARY KEY,
   message bytea NOT NULL,

@@ -1,4 +1,4 @@
--- What operators ask: offline sessions, and totals. broker/modes/postgresql/admin/queries.hpp calls these.
+-- What operators ask: offline sessions, and totals.
 
 -- One row, written by the first node.
 CREATE TABLE cluster_name(name text NOT NULL, singleton bool PRIMARY KEY DEFAULT true);

@@ -18,7 +18,7 @@ CREATE TABLE dropped_queue(
   due timestamptz NOT NULL DEFAULT now());
 CREATE INDEX ON dropped_queue(due);
 
--- Sessions whose rows have caused an error (broker/modes/postgresql/inbox/fault_search.hpp).
+-- Sessions whose rows have caused an error (broker/modes/postgresql/inbox/store/fault_search.hpp).
 CREATE TABLE failed_session(
   id uuid PRIMARY KEY,
   queue bigint,                         -- NULL: the session's row is missing or unreadable

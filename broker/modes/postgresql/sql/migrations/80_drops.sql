@@ -1,5 +1,5 @@
 -- Messages that do not reach their session: the counts in its row, the sweep of expired messages,
--- and the ends of sessions (broker/modes/postgresql/inbox/drops.hpp).
+-- and the ends of sessions (broker/modes/postgresql/inbox/writer/drops.hpp).
 
 -- These columns are valid only while `drops_queue` equals `queue`, because a clean start keeps the
 -- row.

@@ -7,7 +7,7 @@
 ALTER TABLE body ADD digest bytea;      -- SHA-256 of `message`; NULL if version 0.4 has stored it
 CREATE INDEX ON body(digest) WHERE digest IS NOT NULL;
 
--- "OR REPLACE" keeps this function in the migration (schema.hpp), where all releases share it.
+-- This function is in a migration, so that all releases share it.
 CREATE OR REPLACE FUNCTION count_body_once() RETURNS trigger
 LANGUAGE plpgsql SET enable_seqscan = off AS $$
 DECLARE change bigint;

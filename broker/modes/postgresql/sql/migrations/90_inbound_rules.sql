@@ -1,4 +1,4 @@
--- What inbound rules need: their commit marks, and the receivers that make them pause.
+-- The commit marks of inbound rules.
 
 -- commit_mark in rules/queue/message_queue.hpp
 CREATE TABLE commit_mark(

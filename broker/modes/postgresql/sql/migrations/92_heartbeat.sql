@@ -1,9 +1,9 @@
--- The length of each node's lease, and the work that a heartbeat reports.
+-- The length of each node's lease.
 
 ALTER TABLE node ADD lease_ms int;      -- NULL: release 0.4
 
 -- A 0.4 node expels any node after 5 s, which is safe only for a lease of up to 4 s. A trigger also
--- refuses the 0.4 node if that comes second. "OR REPLACE" keeps the function in the migration.
+-- refuses the 0.4 node if that comes second.
 CREATE OR REPLACE FUNCTION check_lease() RETURNS trigger LANGUAGE plpgsql AS $$
 DECLARE other text;
 BEGIN

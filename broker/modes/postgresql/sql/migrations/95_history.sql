@@ -1,4 +1,4 @@
--- The history of clients (broker/modes/postgresql/admin/database_history.hpp), and a look into a queue.
+-- The history of clients (broker/modes/postgresql/admin/database_history.hpp).
 
 CREATE TABLE history(
   client uuid,                          -- of the client ID; of the message ID if there is no client

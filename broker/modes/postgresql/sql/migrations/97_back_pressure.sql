@@ -1,4 +1,4 @@
--- The queues whose publishers wait (broker/modes/postgresql/inbox/back_pressure.hpp).
+-- The queues whose publishers wait (broker/modes/postgresql/inbox/writer/back_pressure.hpp).
 
 -- claim() sets these columns. They are valid only while abs(pace) equals `claim`, because rows
 -- that releases before 0.6 claimed have stale values.

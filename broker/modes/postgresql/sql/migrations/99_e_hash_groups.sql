@@ -1,4 +1,4 @@
--- Groups whose strategy selects the member for each message. take() in 23_groups.sql calls deal().
+-- Groups whose strategy selects the member for each message.
 
 -- Of a group in which some members are ahead of others.
 ALTER TABLE session
