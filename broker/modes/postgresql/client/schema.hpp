@@ -2,7 +2,7 @@
 //
 // - Each file in migrations/ runs once for each database, in the schema `dunlin` and in the order
 //   of the names. The database records its name and a digest, so after a release only its comments
-//   and layout may change: add a file instead.
+//   and layout may change: add a file instead. ../sql/schema.sql shows the result.
 // - The files in functions/ run once for each release, in a schema that is named after their hash.
 //   So nodes of two releases work on the same tables, each with its own functions.
 //
