@@ -171,9 +171,10 @@ def test_appends_to_full_queues(database, compare, limits):
             'pack'::bytea AS pack, 8 AS size, 0::bigint AS zero FROM session"""
     given = f"""n => 1, ids => [id], queues => [queue], counts => [count], exempts => [exempt],
         packs => [pack], sizes => [size], expiries => [zero], freed_messages => [zero],
-        freed_bytes => [zero], messages_max => {messages_max}, window_max => 1,
-        bytes_max => {bytes_max}, drops_oldest => false, total_bytes_max => {total_max},
-        incoming_bytes => 0"""
+        freed_bytes => [zero],
+        limits => json_populate_record(NULL::queue_limits, json_build_object(
+          'messages_max', {messages_max}, 'window_max', 1, 'bytes_max', {bytes_max},
+          'drops_oldest', false, 'total_bytes_max', {total_max}, 'incoming_bytes', 0))"""
     names = database.sql("SELECT unnest(proargnames) FROM pg_proc WHERE proname = 'append'").split()
     others = (f"{name} => NULL" for name in names if name not in re.findall(r"(\w+) =>", given))
     call = f"append({given}, {', '.join(others)})"

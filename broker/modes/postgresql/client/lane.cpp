@@ -147,8 +147,9 @@ std::string lane::statement_of(const call& c) const {
   for (const parameters::value& v : c.arguments.values()) {
     ++number;
     if (c.writes() && (number == 2 || number == 3)) continue;  // the lane and the serial
-    list.append(list.empty() ? "" : ",").append(v.name).append(v.name.empty() ? "$" : " => $");
-    list += std::to_string(number);
+    list.append(list.empty() ? "" : ",").append(v.name).append(v.name.empty() ? "" : " => ");
+    list.append(v.begins_row ? "ROW($" : "$").append(std::to_string(number));
+    if (v.ends_row) list += ')';
   }
   const std::string function = in + c.function + '(' + list + ')';
   if (c.is == kind::unconfirmed_read) return "SELECT * FROM " + function;

@@ -140,6 +140,7 @@ class parameters {
     std::string encoded;
     bool is_null = false;
     std::string_view name = {};  // a literal
+    bool begins_row = false, ends_row = false;
   };
 
   parameters() = default;
@@ -183,6 +184,7 @@ class parameters {
  private:
   template <class T>
   friend value named(std::string_view name, T&& argument);
+  friend parameters named_row(std::string_view name, parameters fields);
 
   std::vector<value> values_;
 };
@@ -192,6 +194,16 @@ parameters::value named(std::string_view name, T&& argument) {
   parameters one(std::forward<T>(argument));
   one.values_[0].name = name;
   return std::move(one.values_[0]);
+}
+
+// One argument of a composite type, from its fields in their order. They travel separately, because
+// a prepared statement would keep the type's OID after its schema is created again.
+inline parameters named_row(std::string_view name, parameters fields) {
+  for (parameters::value& field : fields.values_) field.name = {};
+  fields.values_.front().name = name;
+  fields.values_.front().begins_row = true;
+  fields.values_.back().ends_row = true;
+  return fields;
 }
 
 }  // namespace dunlin::postgresql

@@ -32,4 +32,12 @@ inline postgresql::parameters capacity_parameters(const queue_limits& l) {
       named("share_bytes", column<int64_t>(l.groups, bytes)));
 }
 
+// The fields of the type queue_limits in sql/functions/types.sql, in their order.
+inline postgresql::parameters limits_row(const queue_limits& l, uint64_t total_bytes_max) {
+  return postgresql::parameters(
+      as_limit(l.messages_max), as_limit(l.window_max), as_limit(l.bytes_max), l.drops_oldest,
+      int64_t{l.grace_ms}, as_limit(total_bytes_max), as_limit(l.incoming_bytes),
+      capacity_parameters(l), as_limit(l.space_max), l.counts_spools, column(l.blocking_groups));
+}
+
 }  // namespace dunlin::inbox

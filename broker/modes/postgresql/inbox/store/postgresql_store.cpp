@@ -343,18 +343,8 @@ void postgresql_store::append(std::shared_ptr<const append_request> r, reply<app
                named("receipt_packets", column<int32_t>(r->receipts, &receipt_change::packet_id)),
                named("receipt_throughs", nullable_column(r->receipts, &receipt_change::through)),
                named("read_mail", column(r->read_mail)), named("skips_locked", r->skips_locked),
-               named("messages_max", as_limit(r->limits.messages_max)),
-               named("window_max", as_limit(r->limits.window_max)),
-               named("bytes_max", as_limit(r->limits.bytes_max)),
-               named("drops_oldest", r->limits.drops_oldest),
-               named("grace_ms", int64_t{r->limits.grace_ms}),
-               named("total_bytes_max", as_limit(total_bytes_max)),
-               named("incoming_bytes", as_limit(r->limits.incoming_bytes)),
-               named("paces", of_progress(&progress::pace)),
-               named("space_max", as_limit(r->limits.space_max)),
-               named("counts_spools", r->limits.counts_spools),
-               named("blocking_groups", column(r->limits.blocking_groups)));
-  p.add(capacity_parameters(r->limits));
+               named("paces", of_progress(&progress::pace)));
+  p.add(postgresql::named_row("limits", limits_row(r->limits, total_bytes_max)));
   db_.messages().write("append", std::move(p), decoded_write(std::move(done), to_append_result));
 }
 

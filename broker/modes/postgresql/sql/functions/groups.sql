@@ -4,10 +4,7 @@
 -- groups that may be over half full. `losers` and `loser` are as in the result of append(). The
 -- `blocking_groups` take every message (back_pressure.sql).
 CREATE FUNCTION append_to_groups(ids uuid[], queues bigint[], packs bytea[], expiries bigint[],
-                                 affinities bigint[], usual_messages_max bigint, usual_bytes_max bigint,
-                                 share_prefixes bytea[], share_messages bigint[], share_bytes bigint[],
-                                 rooms queue_room, drops_oldest bool, space_max bigint, counts_spools bool,
-                                 blocking_groups uuid[],
+                                 affinities bigint[], limits queue_limits, rooms queue_room,
                                  OUT expired bigint, OUT dropped bigint, OUT short bytea, OUT long_ids uuid[],
                                  OUT losers int, OUT loser bytea)
 LANGUAGE plpgsql AS $$
@@ -21,14 +18,16 @@ BEGIN
       array_agg(u.affinity ORDER BY u.at) AS affinities, count(*) AS count, sum(length(u.pack)) AS size
     FROM unnest(ids, queues, packs, expiries, affinities) WITH ORDINALITY
       u(id, queue, pack, expires_ms, affinity, at) GROUP BY u.id, u.queue LOOP
-    IF cardinality(share_prefixes) > 0 THEN own := find_capacity(g.queue, share_prefixes); END IF;
-    messages_max := coalesce(share_messages[own], usual_messages_max);
-    bytes_max := coalesce(share_bytes[own], usual_bytes_max);
-    base_max := CASE WHEN own IS NULL AND space_max > 0 THEN 1::bigint << 60 ELSE 0 END;
+    IF cardinality(limits.share_prefixes) > 0 THEN
+      own := find_capacity(g.queue, limits.share_prefixes);
+    END IF;
+    messages_max := coalesce(limits.share_messages[own], limits.messages_max);
+    bytes_max := coalesce(limits.share_bytes[own], limits.bytes_max);
+    base_max := CASE WHEN own IS NULL AND limits.space_max > 0 THEN 1::bigint << 60 ELSE 0 END;
     UPDATE session SET next = next + g.count, messages = messages + g.count, bytes = bytes + g.size,
         base_messages = least(base_messages, base_max, messages), base_bytes = least(base_bytes, base_max, bytes)
       WHERE id = g.id AND queue = g.queue
-        AND (g.id = ANY(blocking_groups)
+        AND (g.id = ANY(limits.blocking_groups)
           OR greatest(messages - least(base_messages, base_max), 0) + g.count <= messages_max
           AND greatest(bytes - least(base_bytes, base_max), 0) + g.size <= least(bytes_max, rooms.offline))
       RETURNING next - g.count,
@@ -43,23 +42,23 @@ BEGIN
         FROM unnest(g.packs, g.expiries, g.affinities) WITH ORDINALITY u(pack, expires_ms, affinity, at);
       PERFORM count_bytes(g.size);
       IF has_grown AND base_max > 0 AND (is_over OR NOT has_member_that_keeps_up(g.id)) THEN
-        PERFORM raise_bases(ARRAY[g.id], space_max, counts_spools);
+        PERFORM raise_bases(ARRAY[g.id], limits.space_max, limits.counts_spools);
       END IF;
     ELSIF EXISTS (SELECT FROM session WHERE id = g.id AND queue = g.queue) THEN
       took := 0; dropped_before := dropped;
       UPDATE session SET base_messages = least(base_messages, base_max, messages),
           base_bytes = least(base_bytes, base_max, bytes)
         WHERE id = g.id AND base_bytes > least(base_max, bytes);
-      IF base_max > 0 THEN PERFORM raise_bases(ARRAY[g.id], space_max, counts_spools); END IF;
+      IF base_max > 0 THEN PERFORM raise_bases(ARRAY[g.id], limits.space_max, limits.counts_spools); END IF;
       SELECT * INTO s FROM session WHERE id = g.id;
-      IF drops_oldest AND own IS NOT NULL THEN  -- over its own capacity, a queue keeps its size
+      IF limits.drops_oldest AND own IS NOT NULL THEN  -- over its own capacity, a queue keeps its size
         messages_max := greatest(messages_max, s.messages);
         bytes_max := greatest(bytes_max, s.bytes);
       END IF;
       is_read := rooms.offline < bytes_max AND has_connected_member(g.id);
       FOR m IN SELECT * FROM unnest(g.packs, g.expiries, g.affinities) u(pack, expires_ms, affinity) LOOP
         r := append_to_full(s, is_read, 1, m.pack, length(m.pack), NULL, m.expires_ms, messages_max,
-                            bytes_max, rooms, drops_oldest, m.affinity);
+                            bytes_max, rooms, limits.drops_oldest, m.affinity);
         s := r.s;
         expired := expired + r.expired;
         dropped := dropped + r.dropped;

@@ -111,11 +111,8 @@ CREATE FUNCTION append(n int, ids uuid[], queues bigint[], counts int[], exempts
                        freed_messages bigint[], freed_bytes bigint[], group_ids uuid[],
                        group_queues bigint[], group_packs bytea[], group_expiries bigint[],
                        affinities bigint[], receipt_queues bigint[], receipt_packets int[],
-                       receipt_throughs uuid[], read_mail bigint[], skips_locked bool, messages_max bigint,
-                       window_max bigint, bytes_max bigint, drops_oldest bool, grace_ms bigint,
-                       total_bytes_max bigint, incoming_bytes bigint, paces bigint[],
-                       share_prefixes bytea[], share_messages bigint[], share_bytes bigint[],
-                       space_max bigint, counts_spools bool, blocking_groups uuid[])
+                       receipt_throughs uuid[], read_mail bigint[], skips_locked bool,
+                       paces bigint[], limits queue_limits)
 RETURNS bytea
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET enable_hashjoin = off
 SET enable_mergejoin = off SET plan_cache_mode = force_generic_plan AS $$
@@ -125,12 +122,12 @@ DECLARE
   short bytea := ''; long_ids uuid[]; lagging bytea := '';
   finished int[]; few_rows constant int := 16;
   running xid[]; next_xid_age int; written int[]; skipped bytea := '';
-  rooms queue_room := room_of_queues(total_bytes_max, incoming_bytes);
-  connected_max bigint := least(bytes_max, rooms.connected);
-  offline_max bigint := least(bytes_max, rooms.offline);
-  base_max bigint := CASE WHEN space_max > 0 THEN 1::bigint << 60 ELSE 0 END; unpaced_ids uuid[];
+  rooms queue_room := room_of_queues(limits.total_bytes_max, limits.incoming_bytes);
+  connected_max bigint := least(limits.bytes_max, rooms.connected);
+  offline_max bigint := least(limits.bytes_max, rooms.offline);
+  base_max bigint := CASE WHEN limits.space_max > 0 THEN 1::bigint << 60 ELSE 0 END; unpaced_ids uuid[];
   losers int := 0; loser bytea := int4send(0) || int4send(0);
-  recently timestamptz := now() - grace_ms * interval '1 ms';
+  recently timestamptz := now() - limits.grace_ms * interval '1 ms';
 BEGIN
   IF cardinality(group_ids) > 0 THEN
     PERFORM FROM session WHERE id = ANY(ids || group_ids) ORDER BY id FOR UPDATE;
@@ -160,7 +157,7 @@ BEGIN
                   <= CASE WHEN t.node IS NULL THEN offline_max ELSE connected_max END
                 AND greatest(t.messages - freed_messages[at] - least(t.base_messages, base_max), 0)
                     + counts[at] - exempts[at]
-                  <= messages_max + CASE WHEN t.node IS NULL THEN 0 ELSE window_max END AS fits
+                  <= limits.messages_max + CASE WHEN t.node IS NULL THEN 0 ELSE limits.window_max END AS fits
               OFFSET 0) f)  -- or the planner would copy this condition to each use
     FROM (SELECT generate_series(1, cardinality(ids))) u(at)
     WHERE t.id = ANY(ARRAY[ids[at]]) AND t.queue + 0 = queues[at] AND (t.stored OR counts[at] = 0)
@@ -168,9 +165,10 @@ BEGIN
            OR age(t.xmax) > next_xid_age AND t.xmax <> ALL(running))
     RETURNING at, t.queue, t.next, t.node, t.claim, t.fits, t.fits AND counts[at] > 0 AS has_grown,
       t.acked_at > recently AS is_moving,
-      t.messages - t.base_messages > messages_max / 2 OR t.bytes - t.base_bytes > connected_max / 2 AS is_long,
+      t.messages - t.base_messages > limits.messages_max / 2
+        OR t.bytes - t.base_bytes > connected_max / 2 AS is_long,
       -- A base rises in steps, so that short queues need no second update.
-      (t.messages - t.base_messages > messages_max / 16 OR t.bytes - t.base_bytes > offline_max / 16)
+      (t.messages - t.base_messages > limits.messages_max / 16 OR t.bytes - t.base_bytes > offline_max / 16)
         AND (t.node IS NULL OR t.pace <> t.claim) AS is_unpaced),
   inserted AS (
     INSERT INTO chunk SELECT c.queue, c.next, expiries[at], counts[at], sizes[at], NULL, NULL, packs[at],
@@ -201,11 +199,11 @@ BEGIN
       WHERE k.queue = ANY(ARRAY[queues[f.at]]) AND k.last > acked_from[f.at] AND k.last <= acks[f.at];
   END IF;
 
-  IF unpaced_ids IS NOT NULL AND space_max > 0 THEN
-    PERFORM raise_bases(unpaced_ids, space_max, counts_spools);
+  IF unpaced_ids IS NOT NULL AND limits.space_max > 0 THEN
+    PERFORM raise_bases(unpaced_ids, limits.space_max, limits.counts_spools);
   END IF;
-  IF cardinality(overflows) >= batch_sessions_min() AND NOT drops_oldest THEN
-    r := refuse_plain(overflows, ids, counts, exempts, sizes, messages_max, bytes_max, rooms);
+  IF cardinality(overflows) >= batch_sessions_min() AND NOT limits.drops_oldest THEN
+    r := refuse_plain(overflows, ids, counts, exempts, sizes, limits.messages_max, limits.bytes_max, rooms);
     overflows := r.overflows; dropped := r.dropped; losers := r.losers; short := r.short;
     IF losers > 0 THEN loser := int4send(0) || int4send(length(r.loser)) || r.loser; END IF;
   END IF;
@@ -213,8 +211,9 @@ BEGIN
     SELECT * INTO o FROM session WHERE id = ids[i];
     r := append_to_full(o, o.node IS NOT NULL, counts[i], packs[i], sizes[i],
                         body_ids[body_numbers[i]], expiries[i],
-                        messages_max + exempts[i] + CASE WHEN o.node IS NULL THEN 0 ELSE window_max END,
-                        bytes_max, rooms, drops_oldest, NULL);
+                        limits.messages_max + exempts[i]
+                          + CASE WHEN o.node IS NULL THEN 0 ELSE limits.window_max END,
+                        limits.bytes_max, rooms, limits.drops_oldest, NULL);
     PERFORM write_queue(r.s);
     expired := expired + r.expired;
     dropped := dropped + r.dropped;
@@ -234,9 +233,7 @@ BEGIN
   END LOOP;
 
   IF cardinality(group_ids) > 0 THEN
-    r := append_to_groups(group_ids, group_queues, group_packs, group_expiries, affinities,
-                          messages_max, bytes_max, share_prefixes, share_messages, share_bytes,
-                          rooms, drops_oldest, space_max, counts_spools, blocking_groups);
+    r := append_to_groups(group_ids, group_queues, group_packs, group_expiries, affinities, limits, rooms);
     expired := expired + r.expired;
     dropped := dropped + r.dropped;
     short := short || r.short;
@@ -245,8 +242,9 @@ BEGIN
   END IF;
   IF cardinality(long_ids) > 0 THEN
     SELECT coalesce(string_agg(uuid_send(long_ids[q.at]), ''), '') INTO lagging
-      FROM find_lagging_queues(long_ids, messages_max, window_max, bytes_max, drops_oldest,
-                               total_bytes_max, share_prefixes, share_messages, share_bytes) q
+      FROM find_lagging_queues(long_ids, limits.messages_max, limits.window_max, limits.bytes_max,
+                               limits.drops_oldest, limits.total_bytes_max, limits.share_prefixes,
+                               limits.share_messages, limits.share_bytes) q
       WHERE NOT q.is_away
         AND (q.stored_messages > q.capacity_messages / 2 OR q.stored_bytes > q.capacity_bytes / 2);
   END IF;
