@@ -21,13 +21,12 @@ class seeded_random {
   bool one_in(size_t n) { return below(n) == 0; }
   uint64_t seed() const { return seed_; }
   std::string name() const { return "DUNLIN_SEED=" + std::to_string(seed_); }
-
- private:
   static uint64_t pick() {
     const char* given = std::getenv("DUNLIN_SEED");
     return given ? std::strtoull(given, nullptr, 10) : 1;
   }
 
+ private:
   uint64_t seed_;
   std::mt19937_64 engine_;
 };

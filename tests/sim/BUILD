@@ -176,6 +176,7 @@ dunlin_test(
     size = "medium",
     deps = [
         ":nodes",
+        ":repeatable",
         ":stored_fixture",
     ],
 )
@@ -189,6 +190,7 @@ dunlin_test(
     ],
     deps = [
         ":nodes",
+        ":repeatable",
         ":stored_fixture",
         "//base",
         "//broker/access",
@@ -215,6 +217,7 @@ dunlin_library(
     hdrs = ["cluster_fixture.hpp"],
     deps = [
         ":nodes",
+        ":repeatable",
         ":sim_test",
         "//tests/fakes:log_lines",
         "//tests/fakes:random",
@@ -249,6 +252,7 @@ dunlin_test(
     srcs = ["rooms_sim_test.cpp"],
     deps = [
         ":nodes",
+        ":repeatable",
         ":sim_test",
     ],
 )
@@ -301,6 +305,18 @@ dunlin_library(
     linkopts = ["-no-pie"],
     visibility = ["//tests/sim:__subpackages__"],
     deps = ["//third_party:absl_hash"],
+)
+
+dunlin_library(
+    name = "repeatable",
+    testonly = True,
+    srcs = ["repeatable.cpp"],
+    deps = [
+        ":replay",
+        "//tests/fakes:random",
+        "//third_party:gtest",
+    ],
+    alwayslink = True,
 )
 
 dunlin_test(

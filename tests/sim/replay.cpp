@@ -66,20 +66,29 @@ std::string read_and_close(int file) {
 
 }  // namespace
 
+void begin_replay(uint64_t seed) {
+  if (DUNLIN_EXACT_REPLAY) {
+    static fixed_heap only;
+    heap = &only;
+  }
+  entropy.seed(seed);
+}
+
+void end_replay() { heap = nullptr; }
+
 run_result run_isolated(uint64_t seed, const std::function<std::string()>& run) {
   const int value = memfd_create("value", 0), errors = memfd_create("errors", 0);
   std::fflush(nullptr);
   const pid_t child = fork();
   if (child == 0) {
     dup2(errors, STDERR_FILENO);
-    if (DUNLIN_EXACT_REPLAY) heap = new fixed_heap;
 #ifdef __SANITIZE_ADDRESS__
     const rlimit cpu_s{900, 900};  // that build is not optimized
 #else
     const rlimit cpu_s{60, 60};  // ends a run that loops
 #endif
     setrlimit(RLIMIT_CPU, &cpu_s);
-    entropy.seed(seed);
+    begin_replay(seed);
     const std::string text = run();
 #ifdef __SANITIZE_ADDRESS__
     __lsan_do_leak_check();

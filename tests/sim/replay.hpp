@@ -27,4 +27,9 @@ struct run_result {
 
 run_result run_isolated(uint64_t seed, const std::function<std::string()>& run);
 
+// The same heap and device for this thread, without a new process. The result then also depends on
+// earlier runs in the process.
+void begin_replay(uint64_t seed);
+void end_replay();
+
 }  // namespace dunlin::sim
