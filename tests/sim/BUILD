@@ -390,6 +390,7 @@ dunlin_test(
         "split_wills_sim_test.cpp",
     ],
     deps = [
+        ":replay",
         ":wills_fixture",
         "//broker/routing",
     ],

@@ -11,6 +11,7 @@
 #include <bit>
 #include <cstdio>
 #include <cstdlib>
+#include <optional>
 #include <random>
 #include <utility>
 
@@ -56,6 +57,7 @@ class fixed_heap {
 
 thread_local fixed_heap* heap = nullptr;  // set only in the thread of a simulation
 thread_local std::mt19937 entropy;
+thread_local std::optional<unsigned int> fixed_number;
 
 std::string read_and_close(int file) {
   std::string text(lseek(file, 0, SEEK_END), '\0');
@@ -72,9 +74,12 @@ void begin_replay(uint64_t seed) {
     heap = &only;
   }
   entropy.seed(seed);
+  fixed_number.reset();
 }
 
 void end_replay() { heap = nullptr; }
+
+void fix_random_device(unsigned int number) { fixed_number = number; }
 
 run_result run_isolated(uint64_t seed, const std::function<std::string()>& run) {
   const int value = memfd_create("value", 0), errors = memfd_create("errors", 0);
@@ -106,7 +111,9 @@ run_result run_isolated(uint64_t seed, const std::function<std::string()>& run) 
 
 // These definitions take precedence over those of the shared libraries.
 
-unsigned int std::random_device::_M_getval() { return dunlin::sim::entropy(); }
+unsigned int std::random_device::_M_getval() {
+  return dunlin::sim::fixed_number ? *dunlin::sim::fixed_number : dunlin::sim::entropy();
+}
 
 #if DUNLIN_EXACT_REPLAY
 [[gnu::noinline]] void* operator new(size_t bytes) {

@@ -31,5 +31,7 @@ run_result run_isolated(uint64_t seed, const std::function<std::string()>& run);
 // earlier runs in the process.
 void begin_replay(uint64_t seed);
 void end_replay();
+// Until the next begin_replay(), std::random_device returns only this number.
+void fix_random_device(unsigned int number);
 
 }  // namespace dunlin::sim

@@ -2,6 +2,7 @@
 #include <string>
 #include <utility>
 
+#include "tests/sim/replay.hpp"
 #include "tests/sim/wills_fixture.hpp"
 
 namespace dunlin::sim {
@@ -49,6 +50,29 @@ TEST_F(ClusterWillsSim, AClientThatHasLeftANodeWithoutNetworkForMinutesIsNotShow
 
 // Node 0 has only asked node 1 for the client, and that one answers when node 2 is back.
 TEST_F(ClusterWillsSim, AClientThatChangesSidesAsASplitEndsIsNotShownAsLost) {
+  for (uint64_t cut : {5'000u, 60'900u, 61'100u})
+    for (uint64_t ms = 0; ms <= 200; ms += 10) {
+      nodes& n = start();
+      client& c = n.make_client("c");
+      n.cut(2, 0), n.cut(2, 1);
+      n.advance(cut);
+      come(c, 0, device());
+      n.advance(1000);
+      n.pause(1);
+      c.lose();
+      n.advance(20);
+      come(c, 2, device());
+      n.heal(2, 0), n.heal(2, 1);
+      n.advance(ms);
+      n.go_on(1);
+      n.advance(4000);
+      EXPECT_EQ(state(), "here") << cut << " " << ms;
+    }
+}
+
+// Node 0 gets the "here" from node 2 while the will waits, and must not take it for its own.
+TEST_F(ClusterWillsSim, NorIsItIfTheNodesHaveDrawnTheSameNumberForTheirStamps) {
+  fix_random_device(6);
   for (uint64_t cut : {5'000u, 60'900u, 61'100u})
     for (uint64_t ms = 0; ms <= 200; ms += 10) {
       nodes& n = start();

@@ -47,18 +47,25 @@ class stamps {
   void put_on_retained(const mqtt::message& m, uint64_t kept) const {
     const uint64_t now = at(wall_clock_ms()), tenths = m.stamp() % at(1);
     const uint64_t due = m.stamp() ? std::min(m.stamp() - tenths, now) : now;
-    const bool is_own = (kept % (1 << part_bits) & ~backdated) == part_;
-    if (!is_own && kept >= due + at(1) && kept < now + at(1)) kept = 0;
+    if (!is_own(kept) && kept >= due + at(1) && kept < now + at(1)) kept = 0;
     const uint64_t last = std::max(due - tenths * at(100), kept) >> part_bits;
     m.set_stamp((last + 1) << part_bits | part_ | (m.stamp() ? backdated : 0));
+  }
+  // A retained message from another node replaces what this node has. That node may have drawn the
+  // same number. Then this part takes another one, or put_on_retained() would count it as its own.
+  void note_foreign(const mqtt::message& m) {
+    if (is_own(m.stamp()))
+      part_ ^= (1 + std::random_device{}() % ((1 << (part_bits - 1)) - 1)) << 1;
   }
   static bool is_backdated(const mqtt::message& m) { return m.stamp() & backdated; }
 
  private:
   static constexpr uint64_t part_bits = 10, count_bits = 12, backdated = 1;
 
+  bool is_own(uint64_t stamp) const { return (stamp % (1 << part_bits) & ~backdated) == part_; }
+
   net::reactor& home_;
-  const uint64_t part_;
+  uint64_t part_;
   uint64_t clock_ahead_ms_ = 0;  // of the reactor's clock
   uint64_t last_ = 0;
 };

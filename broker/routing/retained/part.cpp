@@ -90,6 +90,7 @@ bool retained_part::keep(const publish_item& item, const core::publisher& from,
     if (!is_over && changes_value(messages_, m)) outdated_.add(m.topic());
   }
   if (is_over) return true;
+  if (peers_ && !here) peers_->stamps().note_foreign(m);
   core::retained::limits limits = here ? this->limits() : core::retained::limits{~0ull, ~0ull};
   if (here && node_.guard.kept.is_short()) limits.bytes_max = 0;  // it may still replace and remove
   messages_.set_limits(limits);
