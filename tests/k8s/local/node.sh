@@ -98,6 +98,7 @@ containerRuntimeEndpoint: unix:///run/containerd/containerd.sock
 clusterDNS: [$control]
 clusterDomain: cluster.local
 resolvConf: $folder/resolv.conf
+failCgroupV1: false
 failSwapOn: false
 maxOpenFiles: 16384
 oomScoreAdj: 0
