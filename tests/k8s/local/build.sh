@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds Kubernetes 1.34 and etcd from their Go modules into one program, and installs Helm beside it: tests/k8s/local/build.sh
+# Builds Kubernetes 1.38 and etcd from their Go modules into one program, and installs Helm beside it: tests/k8s/local/build.sh
 # The first build takes about 13 minutes of processor time, and the next ones some seconds. It needs Go 1.27 and micromamba.
 #   K8S_PROGRAMS  a folder that has Kubernetes and etcd already; then only our own small parts are built
 #   GO_JOBS       packages that are compiled at the same time (default: one for each core)
@@ -20,7 +20,8 @@ for package in k8s.io/component-base/version k8s.io/client-go/pkg/version; do
 done
 build() { # name package
   [ ! -L "$K8S_CACHE/bin/$1" ] || rm "$K8S_CACHE/bin/$1" # a link into K8S_PROGRAMS
-  nice -n 10 go build -p "${GO_JOBS:-$(nproc)}" -trimpath -ldflags "-s -w $flags" -o "$K8S_CACHE/bin/$1" "$2"
+  # Without inlining and debug information, it compiles sooner.
+  nice -n 10 go build -p "${GO_JOBS:-$(nproc)}" -trimpath -gcflags 'all=-l -dwarf=false' -ldflags "-s -w $flags" -o "$K8S_CACHE/bin/$1" "$2"
 }
 parts=(etcd kube-apiserver kube-controller-manager kube-scheduler kube-proxy kubelet kubectl)
 if [ -n "${K8S_PROGRAMS-}" ]; then
