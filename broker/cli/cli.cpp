@@ -179,7 +179,7 @@ int print_api_key(const loaded_config& c, bool json) {
               << '\n';
     return failed;
   }
-  const auto secret = configuration::secret_of(c.values.http().keys(0));
+  const auto secret = configuration::secret_of(*c.values.http().keys().rbegin());
   if (!secret.ok()) {
     std::cerr << configuration::generated_key_file(c.values) << ": "
               << std::string(secret.status().message())
@@ -207,7 +207,7 @@ void add_configuration_commands(command_line& c,
                })
       .add_flag("--json", *json, "print the result as JSON");
   c.with_json(c.configured(c.top(), "api-key",
-                           "print the admin key that a node without http.keys has generated",
+                           "print the admin key that the node generates unless http.keys has one",
                            [&c](const loaded_config& l) { return print_api_key(l, c.json()); }));
   const auto user = std::make_shared<std::string>();
   c.with_json(c.add(c.top(), "scram-user",

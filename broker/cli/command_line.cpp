@@ -131,9 +131,10 @@ absl::StatusOr<loaded_config> command_line::load() {
 
 absl::StatusOr<salvaged_config> command_line::load_what_is_good(bool warn) {
   auto loaded = load();
-  // find_node() tries that key with any configuration, and the node may not have written it yet.
-  if (loaded.ok() && configuration::has_generated_key(*loaded))
-    loaded->values.mutable_http()->clear_keys();
+  // The node may not have written that key yet, and other users cannot read it.
+  if (loaded.ok() && configuration::has_generated_key(*loaded) &&
+      !configuration::secret_of(*loaded->values.http().keys().rbegin()).ok())
+    loaded->values.mutable_http()->mutable_keys()->RemoveLast();
   if (loaded.ok()) return salvaged_config{loaded->values, true};
   const std::string faults(loaded.status().message());
   if (from_.file.empty() || faults.starts_with("--set")) return loaded.status();

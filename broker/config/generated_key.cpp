@@ -2,6 +2,8 @@
 
 #include <absl/strings/escaping.h>
 
+#include <algorithm>
+
 #include "base/crypto.hpp"
 #include "broker/config/http_keys.hpp"
 #include "broker/config/openness.hpp"
@@ -12,28 +14,37 @@ namespace dunlin::configuration {
 std::string generated_key_file(const config& c) { return c.node().data_dir() + "/admin.key"; }
 
 void add_generated_key(loaded_config& c) {
-  const bool is_stated = c.values.http().keys_size() > 0 || c.origins.contains("http.keys");
-  if (is_stated || !c.values.http().enabled() || is_open(c.values)) return;
+  const auto& keys = c.values.http().keys();
+  const bool wants_no_keys = keys.empty() && c.origins.contains("http.keys");
+  if (wants_no_keys || !c.values.http().enabled() || is_open(c.values)) return;
+  // A configured key that has taken over the generated secret must keep its own role.
+  const auto generated = read_secret(generated_key_file(c.values));
+  const auto replaces_it = [&generated](const proto::HttpKey& k) {
+    return k.role() == proto::HttpKey::ADMIN || (generated.ok() && secret_of(k) == generated);
+  };
+  if (std::ranges::any_of(keys, replaces_it)) return;
   proto::HttpKey& key = *c.values.mutable_http()->add_keys();
   key.set_name("generated");
   key.set_role(proto::HttpKey::ADMIN);
   key.set_secret_file(generated_key_file(c.values));
 }
 
-// A configured key has a name, and so an origin.
+// It is the last key. A configured key has a name, and so an origin.
 bool has_generated_key(const loaded_config& c) {
-  return c.values.http().keys_size() > 0 && !c.origins.contains("http.keys.0.name");
+  const int last = c.values.http().keys_size() - 1;
+  return last >= 0 && !c.origins.contains("http.keys." + std::to_string(last) + ".name");
 }
 
 absl::Status write_generated_key(const loaded_config& c) {
   if (!has_generated_key(c)) return absl::OkStatus();
   constexpr size_t random_bytes = 32;
-  const std::string& file = c.values.http().keys(0).secret_file();
+  const std::string& file = c.values.http().keys().rbegin()->secret_file();
   if (const auto secret = read_secret(file); secret.ok() && secret->size() == 2 * random_bytes)
     return absl::OkStatus();
   const std::string secret = absl::BytesToHexString(crypto::random_bytes(random_bytes));
   absl::Status s = guard::replace_file(file, secret + '\n');
-  if (s.ok()) return s;
+  // With other keys the API is usable, and its server logs that this one is not.
+  if (s.ok() || c.values.http().keys_size() > 1) return absl::OkStatus();
   return absl::Status(s.code(),
                       "node.data_dir: the API key cannot be stored: " + std::string(s.message()));
 }

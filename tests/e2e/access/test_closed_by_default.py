@@ -67,6 +67,39 @@ def test_users_close_the_listeners_and_the_api(deploy):
     assert status(node.start(), key) == 200
 
 
+def test_the_generated_key_stays_until_an_admin_key_is_configured(deploy):
+    node = by_default(deploy.single(start=False), **USERS).start()
+    generated = dunlin(node, "api-key")[1].strip()
+
+    def configure(*keys):
+        rewrite(node, http=node.config["http"] | {"keys": list(keys)})
+        assert dunlin(node, "reload")[0] == 0
+
+    viewer = {"name": "grafana", "role": "viewer", "secret": "v" * 32}
+    configure(viewer)
+    wait_until(lambda: status(node, viewer["secret"]) == 200, what="the new key works")
+    assert dunlin(node, "bans", "add", "--user", "bob")[0] == 0
+    assert "status=403" not in node.log()
+    node.stop()
+    assert status(node.start(), generated) == 200
+    assert dunlin(node, "api-key")[1].strip() == generated
+    assert "http.keys" in (node.data_dir / "closed").read_text()
+
+    configure(viewer, {"name": "ops", "role": "admin", "secret": "a" * 32})
+    wait_until(lambda: status(node, generated) == 401, what="the generated key has ended")
+    assert dunlin(node, "api-key")[0] == 1
+
+
+def test_a_configured_key_with_the_generated_secret_keeps_its_role(deploy):
+    node = by_default(deploy.single(start=False), **USERS).start()
+    node.stop()
+    key = {"name": "grafana", "role": "viewer", "secret_file": str(node.data_dir / "admin.key")}
+    rewrite(node, http=node.config["http"] | {"keys": [key]})
+    node.start()
+    assert dunlin(node, "clients", "list")[0] == 0
+    assert dunlin(node, "bans", "add", "--user", "bob")[0] == 1
+
+
 def test_a_reload_closes_and_opens_a_node(deploy):
     node = by_default(deploy.single(start=False)).start()
     stranger = node.client("stranger")
