@@ -299,8 +299,13 @@ std::optional<response> http_session::prepare(request& into) {
   const auto origin = view(from[http::field::origin]);
   answer_.origin = is_known_origin(origin, host_->limits()) ? std::string(origin) : "";
   if (!answer_.origin.empty() && into.method == "OPTIONS") return preflight(answer_.origin);
-  if (is_refused_page(into)) return error_response(403, "cross-origin request denied");
-  return check_access(into);
+  if (auto refusal = check_access(into)) return refusal;
+  // A browser never adds a key by itself, so a page that sends one knows it.
+  if (into.by.key.empty() && is_refused_page(into))
+    return error_response(403, "cross-origin request denied",
+                          "use an API key, add the page's origin to http.origins, or let the "
+                          "proxy pass on the header Host");
+  return {};
 }
 
 bool http_session::is_refused_page(const request& r) const {

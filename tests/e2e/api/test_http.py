@@ -99,6 +99,18 @@ def test_without_keys_only_this_machine_may_use_the_api(make_node):
         assert ask(open_node, "GET", "/api/v1/node")[0] == 200
 
 
+def test_only_a_request_without_a_key_needs_the_origin_of_the_node(make_node):
+    proxied = {"Origin": "https://mqtt.example.org"}  # Host is the node's address
+    ban = ("POST", "/api/v1/bans")
+    node = make_node(with_keys())
+    for key, status in ((OPERATOR, 201), (VIEWER, 403), ("x" * 32, 401), (None, 401)):
+        assert ask(node, *ban, key, {"clientId": "c"}, **proxied)[0] == status
+    without_keys = make_node()
+    for key in (None, OPERATOR):
+        status, text = ask(without_keys, *ban, key, {"clientId": "c"}, **proxied)
+        assert status == 403 and "http.origins" in text
+
+
 def test_health_has_an_address_of_its_own(make_node):
     (port,) = free_ports(1)
     node = make_node(with_keys({"health_address": f"127.0.0.1:{port}"}))
