@@ -52,11 +52,41 @@ void fill(const rules::rule_status& from, Rule& to) {
   to.set_unreadable(static_cast<double>(from.not_json + from.too_large));
 }
 
+// An error can end with a webhook's response, which may echo the message.
+void cut_response(std::string& error) {
+  const size_t status = error.find(" responded with HTTP ");
+  const size_t end = error.find_first_of(":.", status);
+  if (end != error.npos && error[end] == ':') error.resize(end);
+}
+
+// A dead letter's reason can also end with the value of a property.
+void cut_quotations(std::string& reason) {
+  cut_response(reason);
+  reason.resize(std::min(reason.find(": \""), reason.size()));
+}
+
+void hide_message(Rule& r) {
+  std::string& error = *r.mutable_last_error();
+  if (error.starts_with("dead letter: "))
+    cut_quotations(error);
+  else
+    cut_response(error);
+}
+
+void hide_message(DeadLetter& l) {
+  cut_quotations(*l.mutable_reason());
+  l.clear_properties();
+  l.clear_body();
+  l.clear_body_base64();
+}
+
 }  // namespace
 
+// As a viewer may see them.
 Rules describe_rules(const std::vector<rules::rule_status>& all) {
   Rules out;
   for (const auto& r : all) fill(r, *out.add_rules());
+  for (Rule& r : *out.mutable_rules()) hide_message(r);
   return out;
 }
 
@@ -124,14 +154,19 @@ void add_rules_of_node(const Rules& node, Rules& to, bool shared_dead_letters) {
 
 // The rules of this node or, with cluster=true, of all nodes.
 task<Rules> list_rules(provider& p, request r) {
-  Rules all = describe_rules(co_await p.rules->statuses());
+  const std::vector<rules::rule_status> own = co_await p.rules->statuses();
+  Rules all;
+  for (const auto& status : own) fill(status, *all.add_rules());
   for (Rule& rule : *all.mutable_rules()) set_source(p, rule);
-  if (!r.is_true("cluster")) co_return all;
-  const request list{.method = "GET", .path = "/api/v1/rules"};
-  const gathered<Rules> others = co_await gather<Rules>(p, list);
-  for (const auto& [node, there] : others.responses)
-    add_rules_of_node(there, all, p.database != nullptr);
-  for (const std::string& node : others.not_heard) all.add_not_heard(node);
+  if (r.is_true("cluster")) {
+    const request list{.method = "GET", .path = "/api/v1/rules"};
+    const gathered<Rules> others = co_await gather<Rules>(p, list);
+    for (const auto& [node, there] : others.responses)
+      add_rules_of_node(there, all, p.database != nullptr);
+    for (const std::string& node : others.not_heard) all.add_not_heard(node);
+  }
+  if (r.by.is == role::viewer)
+    for (Rule& rule : *all.mutable_rules()) hide_message(rule);
   co_return all;
 }
 
@@ -190,9 +225,7 @@ task<DeadLetters> list_dead_letters(provider& p, request r) {
   for (const auto& l : page.letters) {
     DeadLetter& shown = *out.add_dead_letters();
     fill(l, shown);
-    if (with_payloads) continue;
-    shown.clear_body();
-    shown.clear_body_base64();
+    if (!with_payloads) hide_message(shown);
   }
   co_return out;
 }

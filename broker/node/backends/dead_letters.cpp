@@ -153,12 +153,13 @@ api::task<size_t> retry_in_turn(function_actor* self, std::shared_ptr<running_re
 
 bool letter_matches(const rules::dead_letter& l, const rules::dead_letter_query& q) {
   const auto has_text = [&q](std::string_view in) { return operate::has_part(in, q.text, true); };
-  if (q.text.empty() || has_text(l.reason)) return true;
+  if (q.text.empty() || (q.searches_payloads && has_text(l.reason))) return true;
   std::string_view records = l.record;
   rules::device_message m;
   if (rules::next_record(records, m) != rules::record_walk::record) return false;
-  return has_text(m.topic) || has_text(m.client_id) ||
-         (q.searches_payloads && has_text(m.payload)) ||
+  if (has_text(m.topic) || has_text(m.client_id)) return true;
+  if (!q.searches_payloads) return false;
+  return has_text(m.payload) ||
          std::ranges::any_of(m.user_properties, [&](const auto& p) {
            return has_text(p.first) || has_text(p.second);
          });

@@ -37,6 +37,21 @@ def make_letters(nodes, hook, payloads):
     hook.answer = lambda payloads: 200
 
 
+def test_a_viewer_reads_no_payload_that_a_webhook_echoes(deploy, hook):
+    node = deploy.single(with_keys() | {"connectors": [hook.connector()], "rules": [UP]})
+    node.api.key = OPERATOR
+    hook.explanation = b"cannot parse pin-1234"
+    make_letters([node], hook, ["pin-1234"])
+    for path in (LETTERS, "/api/v1/rules", "/api/v1/rules/up?cluster=true"):
+        node.api.key = OPERATOR
+        assert "cannot parse pin-1234" in node.api.get(path)[1]
+        node.api.key = VIEWER
+        seen = node.api.get(path)[1]
+        assert "HTTP 400" in seen and "pin-1234" not in seen
+    assert json.loads(node.api.get(LETTERS + "?contains=pin-12")[1])["deadLetters"] == []
+    assert len(json.loads(node.api.get(LETTERS + "?contains=up/x")[1])["deadLetters"]) == 1
+
+
 def test_concurrent_retries_deliver_each_once(deploy, hook):
     nodes = start(deploy, hook)
     callers, sent = (nodes * 6)[:6], []
@@ -102,8 +117,10 @@ def test_the_command_line_lists_searches_retries_and_deletes(deploy):
     node.api.key = VIEWER
     assert node.api.get("/api/v1/rules/down/dead-letters?from=x")[0] == 400
     last = "/api/v1/rules/down/dead-letters?from=1000&contains="
-    assert len(json.loads(node.api.get(last + "door")[1])["deadLetters"]) == 1
-    assert json.loads(node.api.get(last + "pin-12")[1]) == {"deadLetters": [], "next": ""}
+    seen = node.api.get(last + "down")[1]
+    assert '"qoslevel is not 0, 1 or 2"' in seen and "door" not in seen
+    for hidden in ("pin-12", "door"):
+        assert json.loads(node.api.get(last + hidden)[1]) == {"deadLetters": [], "next": ""}
 
     assert command(node, "dead-letters", "retry", "down", "--max", "150") == "retried 150\n"
     await_rule(node, "down", deadLetters=1251, deadLettersKept=1101, lag=0)
