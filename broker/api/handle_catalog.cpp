@@ -10,6 +10,7 @@
 #include <type_traits>
 #include <utility>
 
+#include "base/control_characters.hpp"
 #include "base/crypto.hpp"
 #include "base/wall_clock.hpp"
 #include "broker/access/catalog/accounts.hpp"
@@ -181,8 +182,12 @@ result<catalog_change> replace_item(const catalog_provider& c, const catalog::st
     if (keeps_grants) *what.mutable_grants() = old.grants();
   if (const auto fault = kind<T>::fault(what); !fault.empty())
     return error_response(400, fault, kind<T>::form);
-  if constexpr (std::is_same_v<Message, User>)
+  if constexpr (std::is_same_v<Message, User>) {
+    // A stored user with such a name can still get another password or role.
+    if (what.name() != old.name() && has_control_character(what.name()))
+      return error_response(400, "the name contains a control character", kind<T>::form);
     if (const auto refusal = check_identity_name(c, items, what)) return *refusal;
+  }
   what.set_changed_ms(static_cast<double>(wall_clock_ms()));
   what.set_created_ms(*before ? old.created_ms() : what.changed_ms());
   Item item;

@@ -119,6 +119,15 @@ def test_a_shorter_ban_does_not_replace_a_longer_one(deploy):
     assert not call(near, "GET", "/bans")["bans"][0].get("untilMs")
 
 
+def test_a_user_name_has_no_control_character(deploy):
+    near, _ = start(deploy)
+    for name in ("two\nlines", "bell\x07", "next\x85line"):
+        identity = {"name": name, "clientId": "c", "secret": "pw", "signMode": "origin"}
+        for path, body in (("users", {"name": name, "secret": "pw"}), ("identities", identity)):
+            status, text = near.api.call("POST", "/api/v1/" + path, body)
+            assert status == 400 and "control character" in text, text
+
+
 def test_a_viewer_reads_no_payloads(deploy, hook):  # noqa: F811
     viewer = {"name": "viewer", "role": "viewer", "secret": "the-key-of-somebody-who-looks"}
     hook.status_for = lambda items: 400
