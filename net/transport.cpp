@@ -76,7 +76,7 @@ class layered_stream final : public byte_stream {
   // so does what follows it, which is for TLS.
   long read_proxy_header(char* into, size_t max) {
     const ssize_t n = ::recv(fd_, into, std::min(max, proxy_header_bytes_max), MSG_PEEK);
-    if (n == 0) return refuse_proxy(cut_short);
+    if (n == 0) return failed;  // closed without a byte, as by a balancer's TCP check
     if (n < 0)
       return errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR ? would_block : failed;
     const auto result = parse_proxy_header({into, static_cast<size_t>(n)});

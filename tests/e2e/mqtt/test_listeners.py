@@ -234,6 +234,14 @@ def test_without_a_proxy_header_the_connection_is_closed(node, raw):
     wait_until(lambda: metric(node, "dunlin_proxy_headers_refused_total", listener="proxy") == before + 1, what="counted")
 
 
+def test_a_tcp_check_is_not_a_refused_proxy_header(node):
+    before = metric(node, "dunlin_proxy_headers_refused_total", listener="proxy")
+    with socket.create_connection(("127.0.0.1", PROXY), timeout=10 * SLOW) as s:
+        s.shutdown(socket.SHUT_WR)
+        assert s.recv(100) == b""
+    assert metric(node, "dunlin_proxy_headers_refused_total", listener="proxy") == before
+
+
 def test_connections_are_counted_for_each_listener(node, uid):
     before = metric(node, "dunlin_listener_connections", listener="ws", transport="websocket")
     total = metric(node, "dunlin_listener_connections_total", listener="ws")
