@@ -1,13 +1,14 @@
 // dunlin pub and sub.
+#include <array>
 #include <csignal>
 #include <cstring>
 #include <iostream>
-#include <iterator>
 #include <memory>
 
 #include "broker/cli/blocking_client.hpp"
 #include "broker/cli/command_line.hpp"
 #include "broker/mqtt/topic.hpp"
+#include "broker/mqtt/wire.hpp"
 
 namespace dunlin::commands {
 namespace {
@@ -49,6 +50,19 @@ absl::Status find_listener(command_line& c, mqtt_client::endpoint& to) {
       "the configuration has no tcp or tls listener. Hint: --address HOST:PORT");
 }
 
+// Nothing: it is larger than any MQTT packet. The rest then stays unread.
+std::optional<std::string> read_standard_input() {
+  std::string all;
+  std::array<char, 64 << 10> part;
+  while (std::cin) {
+    std::cin.read(part.data(), static_cast<std::streamsize>(part.size()));
+    const auto size = static_cast<size_t>(std::cin.gcount());
+    if (all.size() + size > mqtt::varint_max) return {};
+    all.append(part.data(), size);
+  }
+  return all;
+}
+
 int publish(command_line& c, message_command& m) {
   if (!mqtt::valid_topic_name(m.topic)) {
     std::cerr << printable(m.topic)
@@ -57,8 +71,10 @@ int publish(command_line& c, message_command& m) {
     return wrong_configuration;
   }
   if (auto s = find_listener(c, m.login.to); !s.ok()) return print_failure(s);
+  if (!m.payload) m.payload = read_standard_input();
   if (!m.payload)
-    m.payload.emplace(std::istreambuf_iterator<char>(std::cin), std::istreambuf_iterator<char>());
+    return print_failure(absl::InvalidArgumentError(
+        "standard input is too large: an MQTT message has less than 256 MiB"));
   blocking_client client(interrupted);
   if (auto s = client.connect(m.login); !s.ok()) return print_failure(s);
   const auto taken = client.publish(m.topic, *m.payload, static_cast<uint8_t>(m.qos), m.retain);

@@ -94,6 +94,18 @@ def test_messages_go_from_pub_to_sub(make_node, qos):
         assert "nobody subscribes" in dunlin(node, "pub", "nobody", "x", "--qos", qos)[1]
 
 
+def test_pub_stops_reading_an_input_that_no_message_can_hold(make_node):
+    node = make_node()
+    large = node.folder / "large"
+    with large.open("w+b") as given:
+        given.truncate(300 << 20)
+        pub = [node.binary, "pub", "t", "--config", str(node.config_path)]
+        done = subprocess.run(pub, stdin=given, capture_output=True, text=True, timeout=120)
+        assert done.returncode == 1 and "standard input is too large" in done.stderr
+        assert given.tell() < 257 << 20
+    large.unlink()
+
+
 def test_pub_speaks_tls_and_says_why_it_is_refused(make_node, tmp_path):
     ca = Authority(tmp_path)
     node = make_node({"access": {"anonymous": False, "users": [{"name": "ann", "password": "secret"}]}}, start=False)
