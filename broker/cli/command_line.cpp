@@ -3,6 +3,8 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
+#include <cstring>
 #include <filesystem>
 #include <iostream>
 #include <utility>
@@ -139,9 +141,13 @@ absl::StatusOr<salvaged_config> command_line::load_what_is_good(bool warn) {
   const std::string faults(loaded.status().message());
   if (from_.file.empty() || faults.starts_with("--set")) return loaded.status();
   auto salvaged = salvage_config(from_);
+  const std::string first = faults.substr(0, faults.find('\n'));
   if (salvaged.ok() && warn)
-    std::cerr << "warning: the configuration is invalid (run `dunlin check` for details): "
-              << faults.substr(0, faults.find('\n')) << '\n';
+    std::cerr << (first.contains(std::strerror(EACCES))
+                      ? "warning: this user cannot read all files of the configuration (run the "
+                        "command as the node's user, or pass --url and --key-file): "
+                      : "warning: the configuration is invalid (run `dunlin check` for details): ")
+              << first << '\n';
   return salvaged;
 }
 

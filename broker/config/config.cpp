@@ -28,9 +28,10 @@ absl::StatusOr<std::string> read_file(const std::string& path) {
   std::error_code ec;
   if (std::filesystem::is_directory(path, ec)) return fault("is a directory", "name a file");
   std::ifstream in(path, std::ios::binary);
-  if (!in)
-    return fault(std::string("cannot be read: ") + std::strerror(errno),
-                 "give its name with --config FILE");
+  if (const int error = errno; !in)
+    return fault(std::string("cannot be read: ") + std::strerror(error),
+                 error == EACCES ? "run the command as a user who may read it"
+                                 : "give its name with --config FILE");
   std::string text(config_bytes_max + 1, '\0');
   in.read(text.data(), static_cast<std::streamsize>(text.size()));
   text.resize(static_cast<size_t>(in.gcount()));

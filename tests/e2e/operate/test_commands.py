@@ -1,15 +1,31 @@
 """Commands of an operator: clients, retained messages, how the node is, messages over MQTT, completion in the shell."""
 import json
+import os
 import subprocess
 
 import pytest
 
 from kit.certificates import Authority
 from kit.node import wait_until
-from kit.operator import dunlin
+from kit.operator import dunlin, rewrite
 from kit.wire import Wire
 
 pytestmark = pytest.mark.dunlin
+
+
+def test_an_unreadable_configuration_is_not_called_invalid(make_node):
+    node = make_node()
+    secret = node.folder / "secret"
+    secret.write_text("s" * 32)
+    key = {"name": "ops", "secret_file": str(secret)}
+    rewrite(node, http=node.config["http"] | {"keys": [key]})
+    # Without these capabilities, a file's mode also applies to root.
+    confined = ["setpriv", "--bounding-set=-dac_override,-dac_read_search"] * (os.geteuid() == 0)
+    status = [*confined, node.binary, "status", "--config", str(node.config_path)]
+    for file, said in ((secret, "this user cannot read"), (node.config_path, "who may read it")):
+        file.chmod(0)
+        errors = subprocess.run(status, capture_output=True, text=True, timeout=60).stderr
+        assert said in errors and "invalid" not in errors, errors
 
 
 def test_clients_are_listed_shown_and_ended(make_node):
