@@ -1,4 +1,4 @@
-// The admin key of a node that needs an API key and has no http.keys.
+// The admin key of a node that needs an API key and has no admin key in http.keys.
 //
 // load_config() adds it to http.keys, with a secret_file in node.data_dir, and the node writes
 // that file.
@@ -15,7 +15,7 @@ namespace dunlin::configuration {
 
 std::string generated_key_file(const config& c);
 
-// Adds the key if the configuration says nothing of http.keys, and is not open (openness.hpp).
+// Appends the key, unless http.keys is [] or has an admin key, or the node is open (openness.hpp).
 void add_generated_key(loaded_config& c);
 bool has_generated_key(const loaded_config& c);
 

@@ -7,7 +7,7 @@
 //   (*server)->stop();         // the destructor does the same
 // proto/config.proto (message Http) has the limits and the response when one is reached. Requests
 // of one connection are answered one after the other, pipelined or not. gate.hpp decides who may
-// use a route. A web page of another origin cannot change anything: the server refuses (403) what
+// use a route. Without a key, a web page of another origin changes nothing: the server refuses what
 // its browser sends to routes that need an operator, and all requests other than GET and HEAD.
 //
 // Probes get a response however busy the server is. When all connections are taken, a new one takes
