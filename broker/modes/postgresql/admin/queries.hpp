@@ -1,6 +1,6 @@
-// Operators' queries of the database (sql/functions/operator.sql). They have a
-// connection and a thread of their own, so that they delay no message. Unlike the calls of a lane
-// they are not repeated: during an outage they fail with the reason. Thread-safe.
+// Operators' queries of the database (sql/functions/operator.sql). They have a connection and a
+// thread of their own, so that they delay no message. Unlike the calls of a lane they are not
+// repeated: during an outage they fail with the reason. Thread-safe.
 //
 //   const std::optional<operate::stored_client> found = co_await queries.find("lamp");
 #pragma once
