@@ -1,11 +1,12 @@
 load("//tools/bazel:cc.bzl", "dunlin_library")
 
-# The files of ../sql/ as texts in the program.
+# The files of ../sql/ as texts in the program. $(locations) sorts them by name.
 genrule(
     name = "sql_texts",
     srcs = [
         "//broker/modes/postgresql/sql:functions",
         "//broker/modes/postgresql/sql:migrations",
+        "//broker/modes/postgresql/sql:types",
     ],
     outs = ["sql_files.cpp"],
     cmd = """
@@ -18,7 +19,7 @@ genrule(
       echo '#include "broker/modes/postgresql/client/schema.hpp"'
       echo 'namespace dunlin::postgresql {'
       embed migration_files $(locations //broker/modes/postgresql/sql:migrations)
-      embed function_files $(locations //broker/modes/postgresql/sql:functions)
+      embed function_files $(location //broker/modes/postgresql/sql:types) $(locations //broker/modes/postgresql/sql:functions)
       echo '}'
     } > $@""",
 )

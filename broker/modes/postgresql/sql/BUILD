@@ -7,8 +7,13 @@ filegroup(
 
 # A type must exist before a function uses it. The order of the other files does not matter.
 filegroup(
+    name = "types",
+    srcs = ["functions/types.sql"],
+)
+
+filegroup(
     name = "functions",
-    srcs = ["functions/types.sql"] + glob(
+    srcs = glob(
         ["functions/*.sql"],
         exclude = ["functions/types.sql"],
     ),
