@@ -20,7 +20,7 @@ struct dead_letter {
 struct dead_letter_query {
   uint64_t from = 0;  // a number
   size_t most = 0;
-  std::string text = {};  // in the topic or client ID, in any case; empty: any
+  std::string text = {};           // in the topic or client ID, in any case; empty: any
   bool searches_payloads = false;  // also the reason and the properties
 };
 

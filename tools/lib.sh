@@ -46,7 +46,10 @@ elapsed() { # seconds -> 1m05s
   if (($1 < 60)); then printf '%ds' "$1"; else printf '%dm%02ds' $(($1 / 60)) $(($1 % 60)); fi
 }
 
-compilers_in_memory() { awk '/^MemTotal/ { print int($2 / 4e6 + 0.5) }' /proc/meminfo; } # one for each 4 GB, as in .bazelrc
+compilers_in_memory() { # one for each 4 GB, as in .bazelrc. A container may have less than its host.
+  { cat /proc/meminfo /sys/fs/cgroup/memory.max /sys/fs/cgroup/memory/memory.limit_in_bytes 2>/dev/null || true; } |
+    awk '/^MemTotal/ { kb = $2 } /^[0-9]+$/ && $1 / 1024 < kb { kb = $1 / 1024 } END { print int(kb / 4e6 + 0.5) }'
+}
 
 # Calls Bazel for a log file: without colours, with a line of progress at most every five seconds.
 # DUNLIN_BAZEL_STARTUP holds startup options, for example --output_base=DIR.
@@ -54,8 +57,10 @@ run_bazel() { # command arguments...
   local command=$1 jobs=()
   shift
   # A job that waits for a core keeps Bazel from preparing the next ones, and the groups then lose their order (tools/bazel/groups.bzl).
-  # So where the memory suffices for a compiler on each core, only the cores limit the work.
-  if [[ $command = build || $command = test ]] && (($(compilers_in_memory) >= $(nproc))); then jobs=(--jobs=200); fi
+  # So where the memory suffices for a compiler on each core, only the cores limit the work, unless the user has set a limit.
+  if [[ $command = build || $command = test ]] && (($(compilers_in_memory) >= $(nproc))); then
+    grep -qsE '^[^#]*(--jobs|-j)[= ]' user.bazelrc ~/.bazelrc || jobs=(--jobs=200)
+  fi
   # shellcheck disable=SC2086
   bazel ${DUNLIN_BAZEL_STARTUP:-} "$command" --curses=no --color=no --show_progress_rate_limit=5 "${jobs[@]}" "$@"
 }

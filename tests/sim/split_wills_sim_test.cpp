@@ -49,48 +49,28 @@ TEST_F(ClusterWillsSim, AClientThatHasLeftANodeWithoutNetworkForMinutesIsNotShow
 }
 
 // Node 0 has only asked node 1 for the client, and that one answers when node 2 is back.
+// It gets the "here" from node 2 while the will waits, and must not take that for its own message.
 TEST_F(ClusterWillsSim, AClientThatChangesSidesAsASplitEndsIsNotShownAsLost) {
-  for (uint64_t cut : {5'000u, 60'900u, 61'100u})
-    for (uint64_t ms = 0; ms <= 200; ms += 10) {
-      nodes& n = start();
-      client& c = n.make_client("c");
-      n.cut(2, 0), n.cut(2, 1);
-      n.advance(cut);
-      come(c, 0, device());
-      n.advance(1000);
-      n.pause(1);
-      c.lose();
-      n.advance(20);
-      come(c, 2, device());
-      n.heal(2, 0), n.heal(2, 1);
-      n.advance(ms);
-      n.go_on(1);
-      n.advance(4000);
-      EXPECT_EQ(state(), "here") << cut << " " << ms;
-    }
-}
-
-// Node 0 gets the "here" from node 2 while the will waits, and must not take it for its own.
-TEST_F(ClusterWillsSim, NorIsItIfTheNodesHaveDrawnTheSameNumberForTheirStamps) {
-  fix_random_device(6);
-  for (uint64_t cut : {5'000u, 60'900u, 61'100u})
-    for (uint64_t ms = 0; ms <= 200; ms += 10) {
-      nodes& n = start();
-      client& c = n.make_client("c");
-      n.cut(2, 0), n.cut(2, 1);
-      n.advance(cut);
-      come(c, 0, device());
-      n.advance(1000);
-      n.pause(1);
-      c.lose();
-      n.advance(20);
-      come(c, 2, device());
-      n.heal(2, 0), n.heal(2, 1);
-      n.advance(ms);
-      n.go_on(1);
-      n.advance(4000);
-      EXPECT_EQ(state(), "here") << cut << " " << ms;
-    }
+  for (const bool have_same_stamp_number : {false, true})
+    for (uint64_t cut : {5'000u, 60'900u, 61'100u})
+      for (uint64_t ms = 0; ms <= 200; ms += 10) {
+        if (have_same_stamp_number) fix_random_device(6);
+        nodes& n = start();
+        client& c = n.make_client("c");
+        n.cut(2, 0), n.cut(2, 1);
+        n.advance(cut);
+        come(c, 0, device());
+        n.advance(1000);
+        n.pause(1);
+        c.lose();
+        n.advance(20);
+        come(c, 2, device());
+        n.heal(2, 0), n.heal(2, 1);
+        n.advance(ms);
+        n.go_on(1);
+        n.advance(4000);
+        EXPECT_EQ(state(), "here") << cut << " " << ms << " " << have_same_stamp_number;
+      }
 }
 
 // The nodes cannot tell which CONNECT was the later one, and the connection that is left wins.

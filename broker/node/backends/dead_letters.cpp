@@ -159,8 +159,7 @@ bool letter_matches(const rules::dead_letter& l, const rules::dead_letter_query&
   if (rules::next_record(records, m) != rules::record_walk::record) return false;
   if (has_text(m.topic) || has_text(m.client_id)) return true;
   if (!q.searches_payloads) return false;
-  return has_text(m.payload) ||
-         std::ranges::any_of(m.user_properties, [&](const auto& p) {
+  return has_text(m.payload) || std::ranges::any_of(m.user_properties, [&](const auto& p) {
            return has_text(p.first) || has_text(p.second);
          });
 }
