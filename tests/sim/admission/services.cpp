@@ -9,7 +9,7 @@
 
 namespace dunlin::sim::admission {
 
-// As the handler in broker/node/manage.cpp.
+// As local_topics::publish() in broker/node/providers/.
 void api_caller::step() {
   if (sent > settled() || sent == produced) return;
   const auto call = [this](caf::event_based_actor* self, uint64_t number) {
