@@ -173,10 +173,14 @@ TEST_F(RoutesTest, ANodeOfAClusterTellsOfTheOthers) {
   EXPECT_FALSE(c.others(0).has_link());
   EXPECT_EQ(c.others(0).standing(), "dead");
   EXPECT_EQ(c.others(1).link().topics(), 7);
-  EXPECT_EQ(ask("GET", "/metrics").body, "rules 0 c\n");
+  const auto metrics_of_node = [this] {
+    const std::string all = ask("GET", "/metrics").body;
+    return all.substr(0, all.find("# HELP dunlin_share_"));
+  };
+  EXPECT_EQ(metrics_of_node(), "rules 0 c\n");
   facts = std::nullopt;  // it is too busy
   EXPECT_EQ(ask("GET", "/api/v1/cluster").status, 503);
-  EXPECT_EQ(ask("GET", "/metrics").body, "rules 0\n");
+  EXPECT_EQ(metrics_of_node(), "rules 0\n");
 }
 TEST_F(RoutesTest, TheNodeThatHasTheClientAnswers) {
   node_.fake_clients.on_find = [](const auto&) { return operate::session_facts{.node = "n2"}; };
@@ -281,7 +285,7 @@ TEST_F(RoutesTest, RulesAreShownWithPlainNumbers) {
       "\"taken\":12345678901,\"sent\":0,\"refused\":0,\"deadLetters\":0,\"expired\":0,\"rate\":0.5,"
       "\"lag\":0,"
       "\"oldestMs\":0,\"spoolBytes\":0,\"lastError\":\"topic \\\"q\\\" is missing\xEF\xBF\xBD\","
-      "\"lastErrorMs\":1700000000123,\"damaged\":0,\"source\":\"\",\"deadLettersKept\":0,"
+      "\"lastErrorMs\":1700000000123,\"damaged\":0,\"source\":\"api\",\"deadLettersKept\":0,"
       "\"connector\":\"\",\"topics\":[],\"clients\":[],\"omittedProperties\":0,"
       "\"localPrefix\":\"\",\"remotePrefix\":\"\",\"backlog\":0,\"deadLettersDropped\":0,"
       "\"dropped\":0,\"dropping\":false,\"condition\":\"\",\"filtered\":0,\"unreadable\":0}\n");
