@@ -237,7 +237,7 @@ LANGUAGE plpgsql STABLE SET enable_seqscan = off SET enable_bitmapscan = off SET
 SET enable_mergejoin = off AS $$
 DECLARE ids uuid[]; filters bytea[]; counts jsonb;
 BEGIN
-  IF is_whole THEN  -- the id is that of group_key() in ../inbox/store.hpp
+  IF is_whole THEN  -- the id is that of group_key() in inbox/store/store.hpp
     SELECT array_agg(s.id), array_agg(start) INTO ids, filters FROM session s
       WHERE s.id = encode(substr(sha256(decode('00', 'hex') || start), 1, 16), 'hex')::uuid AND start > after
         AND (SELECT true FROM subscription x WHERE x.queue = s.queue LIMIT 1);
