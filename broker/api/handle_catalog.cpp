@@ -343,8 +343,7 @@ std::optional<failure> check_external_grants(const catalog_provider&, const Item
   return error_response(400, clean(item.key()) + ": " + fault);
 }
 
-// Consumes the page, so that it is freed before the request waits.
-result<catalog_change> restore_of(const catalog_provider& c, catalog::Page page) {
+result<catalog_change> restore_of(const catalog_provider& c, const catalog::Page& page) {
   catalog_change restore{.is_restore = true};
   for (const std::string& bytes : page.items()) {
     Item& item = restore.items.emplace_back();
@@ -371,7 +370,8 @@ task<Done> import_page(provider& p, request r, catalog::Page page) {
     co_await p.catalog->learn(std::move(page));
     co_return imported;
   }
-  const result<catalog_change> restore = restore_of(*p.catalog, std::move(page));
+  // The page is freed before the request waits.
+  const result<catalog_change> restore = restore_of(*p.catalog, std::exchange(page, {}));
   if (!restore) co_return restore.error();
   if (p.catalog->has_external_grants() &&
       std::ranges::any_of(restore->items, &Item::has_external_grants))

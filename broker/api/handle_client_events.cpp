@@ -197,8 +197,12 @@ task<ClientEvents> gather_events(provider& p, request r, operate::history_query 
     result<ClientEvents> stored = co_await attempt(read_history(p, q));
     if (!stored && !of_client) co_return stored;
     has_shared = stored && is_shared;
-    all = stored ? *std::move(stored) : read(p, q.client_id);
-    if (!stored) all.add_not_heard("(history)");
+    if (stored) {
+      all = *std::move(stored);
+    } else {
+      all = read(p, q.client_id);
+      all.add_not_heard("(history)");
+    }
   }
 
   add_events_of(std::move(others), has_shared, all);

@@ -77,9 +77,8 @@ task<response> await_command(provider& p, command_call call, std::string client_
   co_return command_response(r, status, call.shows_replies);
 }
 
-// Returns what is wrong with the request, or nothing. Takes `in` by value, so that its payload is
-// freed before the handler waits.
-std::optional<std::string> read_command(const request& q, CommandRequest in,
+// Returns what is wrong with the request, or nothing.
+std::optional<std::string> read_command(const request& q, const CommandRequest& in,
                                         command::request& out) {
   if (in.has_payload() == in.has_payload_base64())
     return "a command needs exactly one of payload (text) and payloadBase64";
@@ -119,7 +118,8 @@ task<response> submit_command(provider& p, command_call call, command::request w
 
 task<response> put_command(provider& p, request q, CommandRequest in) {
   command::request wanted;
-  if (const auto wrong = read_command(q, std::move(in), wanted))
+  // The body is freed before the request waits.
+  if (const auto wrong = read_command(q, std::exchange(in, {}), wanted))
     co_return error_response(400, *wrong, command_hint);
   const command_call call(q, q.number("wait"));
   co_return co_await run_command_call(p, call, submit_command(p, call, std::move(wanted)));

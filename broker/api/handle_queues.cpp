@@ -90,8 +90,7 @@ std::optional<failure> check_batch(const std::vector<queue_message>& batch,
   return {};
 }
 
-// Takes the request by value, so that its bodies are freed before the handler waits.
-result<std::vector<queue_message>> read_queue_batch(provider& p, Put in) {
+result<std::vector<queue_message>> read_queue_batch(provider& p, const Put& in) {
   std::vector<std::string> wrong;
   std::vector<queue_message> batch;
   for (const auto& m : in.messages()) batch.push_back(from_wire(m, p, wrong));
@@ -104,7 +103,8 @@ result<std::vector<queue_message>> read_queue_batch(provider& p, Put in) {
 }
 
 task<Stored> put_messages(provider& p, request r, Put in) {
-  result<std::vector<queue_message>> batch = read_queue_batch(p, std::move(in));
+  // The body is freed before the request waits.
+  result<std::vector<queue_message>> batch = read_queue_batch(p, std::exchange(in, {}));
   if (!batch) co_return batch.error();
   Stored ids;
   for (const auto& m : *batch) ids.add_message_ids(clean(m.message_id));

@@ -30,8 +30,7 @@ std::string fault_of_batch(const catalog::UserBatch& batch, const access::role_t
   return {};
 }
 
-// Consumes the body, so that it is freed before the request waits.
-result<catalog::UserBatch> parse_user_batch(std::string body) {
+result<catalog::UserBatch> parse_user_batch(const std::string& body) {
   constexpr const char* form = R"(send {"users": [{"name": "ann", "secret": "PASSWORD"}]})";
   catalog::UserBatch batch;
   catalog::Users packed;
@@ -112,7 +111,8 @@ task<catalog::ImportResult> import_users(provider& p, request r) {
   const auto roles = p.catalog->roles();
   if (!roles) co_return error_response(409, "users need access.roles", "add a role, and reload");
   const catalog::store* items = co_await read_catalog(p);
-  const result<catalog::UserBatch> batch = parse_user_batch(std::move(r.body));
+  // The text is freed before the request waits.
+  const result<catalog::UserBatch> batch = parse_user_batch(std::exchange(r.body, {}));
   if (!batch) co_return batch.error();
   if (const auto fault = fault_of_batch(*batch, *roles); !fault.empty())
     co_return error_response(400, fault);

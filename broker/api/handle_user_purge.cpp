@@ -112,6 +112,7 @@ struct user_purge {
       const operate::client_page page =
           co_await p.clients->list({.from = *from, .most = sessions_at_once_max, .user = user});
       std::vector<std::string> ids;
+      ids.reserve(page.items.size());
       for (const operate::client_facts& client : page.items) ids.push_back(client.client_id);
       co_await end_sessions(std::move(ids));
       from = page.next;

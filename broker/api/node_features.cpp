@@ -85,7 +85,7 @@ task<> require_of_all_nodes(provider& p, feature_list needed) {
   if (const auto refusal = refusal_for_features(needed, others)) co_await fail(*refusal);
 }
 
-void watch_features(provider& p, std::function<feature_list()> in_use,
+void watch_features(provider& p, const std::function<feature_list()>& in_use,
                     bool operate::member_facts::* mark) {
   const auto applies = [in_use] { return !in_use().empty(); };
   const auto ask = [&p, in_use](const std::string& node) {

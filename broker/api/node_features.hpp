@@ -28,7 +28,7 @@ task<> require_of_all_nodes(provider& p, feature_list needed);
 
 // Sets `mark` for each node that lacks a feature of `in_use`, which must not block. As
 // watch_nodes().
-void watch_features(provider& p, std::function<feature_list()> in_use,
+void watch_features(provider& p, const std::function<feature_list()>& in_use,
                     bool operate::member_facts::* mark);
 
 }  // namespace dunlin::api

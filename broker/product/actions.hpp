@@ -49,27 +49,24 @@ struct exchange {
 
   // Asks a route. When it refuses, the task fails. Omit `Message` if the response does not matter.
   template <class Message = api::Done>
-  task<Message> ask(std::string method, std::string path) const {
-    return ask_route<Message>({.method = std::move(method), .path = std::move(path)});
+  task<Message> ask(const std::string& method, const std::string& path) const {
+    return ask_route<Message>({.method = method, .path = path});
   }
-  // The task does not refer to `body`.
+  // As the others, the task does not refer to the arguments.
   template <class Message = api::Done>
-  task<Message> ask(std::string method, std::string path,
+  task<Message> ask(const std::string& method, const std::string& path,
                     const google::protobuf::Message& body) const {
-    return ask_route<Message>(
-        {.method = std::move(method), .path = std::move(path), .body = api::to_request_json(body)});
+    return ask_route<Message>({.method = method, .path = path, .body = api::to_request_json(body)});
   }
   // A GET with a query, "from=a&max=10".
   template <class Message>
-  task<Message> ask_query(std::string path, const std::string& query) const {
-    return ask_route<Message>(
-        {.method = "GET", .path = std::move(path), .query = *api::parse_query(query)});
+  task<Message> ask_query(const std::string& path, const std::string& query) const {
+    return ask_route<Message>({.method = "GET", .path = path, .query = *api::parse_query(query)});
   }
   // As ask(), but a 404 gives nothing instead of failing.
   template <class Message = api::Done>
   task<std::optional<Message>> look_for(std::string method, std::string path) const {
-    api::result<Message> found =
-        co_await api::attempt(ask<Message>(std::move(method), std::move(path)));
+    api::result<Message> found = co_await api::attempt(ask<Message>(method, path));
     if (found) co_return std::optional(*std::move(found));
     if (found.error().status == 404) co_return std::nullopt;
     co_return found.error();

@@ -181,7 +181,7 @@ class front {
 
 api::router make_openapi(api::provider& p, const api::router& routes) {
   const auto f = std::make_shared<front>(p, routes);
-  const auto answer = [f](api::request q) { return f->answer(q); };
+  const auto answer = [f](const api::request& q) { return f->answer(q); };
   api::router r;
   for (const char* method : {"GET", "POST"})
     r.add(method, "/", api::right::none, answer).publishes(is_send_message);

@@ -75,15 +75,15 @@ class HttpServerTest : public ::testing::Test {
  protected:
   HttpServerTest() {
     router r;
-    add_route(r, "GET", "/hello", right::none, [](const request& q, respond done) {
+    add_route(r, "GET", "/hello", right::none, [](const request& q, const respond& done) {
       const auto it = q.query.find("name");
       done(text_response(200, "hello " + (it == q.query.end() ? "" : it->second) + "."));
     });
     add_route(r, "GET", "/take", right::operate,
-              [](const request&, respond done) { done(text_response(200, "taken")); });
+              [](const request&, const respond& done) { done(text_response(200, "taken")); });
     add_route(r, "POST", "/echo", right::none,
-              [](const request& q, respond done) { done(text_response(200, q.body)); });
-    add_route(r, "GET", "/dropped", right::none, [](const request&, respond) {});
+              [](const request& q, const respond& done) { done(text_response(200, q.body)); });
+    add_route(r, "GET", "/dropped", right::none, [](const request&, const respond&) {});
     add_route(r, "GET", "/later", right::none, [this](const request& q, respond done) {
       const std::lock_guard lock(mutex_);
       *q.on_hang_up = [this] { note("hung up"); };
@@ -278,7 +278,7 @@ TEST_F(HttpServerTest, ANewConnectionTakesThePlaceOfTheOneThatIsSilentLongest) {
 TEST_F(HttpServerTest, LongPollsLeaveRoomForProbes) {
   options_.set_connections_max(4);
   add_route(routes_, "GET", "/healthz", right::none,
-            [](const request&, respond done) { done(text_response(200, "alive")); });
+            [](const request&, const respond& done) { done(text_response(200, "alive")); });
   start();
   std::vector<std::unique_ptr<client>> polls;
   std::vector<respond> waiting;

@@ -30,7 +30,7 @@ namespace dunlin::fakes {
 // A task that has its result already.
 template <class T>
 api::task<T> ready(api::result<T> r = {}) {
-  if (!r) co_await api::fail(std::move(r).error());
+  if (!r) co_await api::fail(r.error());
   co_return *std::move(r);
 }
 

@@ -144,6 +144,7 @@ task<std::conditional_t<std::is_void_v<T>, void, std::vector<T>>> when_all(
     if (!*r) co_await fail(std::move(*r).error());
   if constexpr (!std::is_void_v<T>) {
     std::vector<T> values;
+    values.reserve(results.size());
     for (std::optional<result<T>>& r : results) values.push_back(**std::move(r));
     co_return values;
   }
@@ -155,6 +156,7 @@ task<std::conditional_t<std::is_void_v<T>, void, std::vector<T>>> when_all(
 template <class Range, class Make>
 auto when_all(Range&& all, const Make& make) {
   std::vector<decltype(make(*std::ranges::begin(all)))> tasks;
+  tasks.reserve(std::ranges::size(all));
   for (auto&& one : all) tasks.push_back(make(one));
   return when_all(std::move(tasks));
 }

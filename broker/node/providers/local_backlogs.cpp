@@ -67,6 +67,7 @@ std::vector<std::string> clients_with_longest_queues(node_context& n, size_t rea
   std::ranges::partial_sort(by_size, by_size.begin() + static_cast<ptrdiff_t>(most),
                             std::greater());
   std::vector<std::string> ids;
+  ids.reserve(most);
   for (size_t i = 0; i < most; ++i) ids.emplace_back(by_size[i].second->view());
   return ids;
 }
@@ -105,7 +106,8 @@ api::task<std::vector<receiver_backlog>> find_local_backlogs(node_context& n) {
   std::vector<receiver_backlog> all;
   if (std::ranges::all_of(by_reactor, &std::vector<long_queue>::empty)) co_return all;
   // Only the store's thread knows the number of a message in memory.
-  co_await api::hop([&n](std::function<void()> f) { n.disk->write({}, [f](bool) { f(); }); });
+  co_await api::hop(
+      [&n](const std::function<void()>& f) { n.disk->write({}, [f](bool) { f(); }); });
   for (auto& [figures, oldest] : by_reactor | std::views::join) {
     if (const uint64_t number = oldest.msg ? oldest.msg->number() : oldest.number)
       figures.oldest_age_s =

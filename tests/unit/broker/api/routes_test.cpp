@@ -350,7 +350,7 @@ TEST_F(RoutesTest, MessagesThatTheClientCannotGetAreGivenBack) {
 TEST_F(RoutesTest, ALongPollEndsWithItsClient) {
   request r{.method = "GET", .path = "/api/v1/queues/up/messages"};
   r.query = {{"group", "g"}, {"wait", "20s"}};
-  routes_.serve(r, [this](response) { ++answers_; });
+  routes_.serve(r, [this](const response&) { ++answers_; });
   EXPECT_EQ(answers_, 0);
   (*r.on_hang_up)();
   EXPECT_EQ(answers_, 1);

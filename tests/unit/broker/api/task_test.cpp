@@ -421,6 +421,7 @@ TEST(WhenAll, PartsMayEndOnSeveralThreads) {
     const started waiting(when_all(kept, number_from));
     std::latch together(4);
     std::vector<std::jthread> threads;
+    threads.reserve(4);
     for (int i = 0; i < 4; ++i)
       threads.emplace_back([&, i] {
         together.arrive_and_wait();
