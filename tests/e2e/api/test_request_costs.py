@@ -108,7 +108,8 @@ def counted(make_postgresql, make_cluster):
     near, far = make_cluster(2, database.config() | {"commands": {"enabled": True}}).nodes
 
     def calls(text):
-        statements = f"pg_stat_statements WHERE query LIKE '%{text}%'"
+        # The statement that installs the functions contains every text.
+        statements = f"pg_stat_statements WHERE query LIKE '%{text}%' AND query NOT LIKE 'DO %'"
         return int(server.sql(f"SELECT coalesce(sum(calls), 0) FROM {statements} AND userid <> 10"))
 
     return near, far, database, calls

@@ -116,7 +116,7 @@ def test_the_command_line_lists_searches_retries_and_deletes(deploy):
 
     node.api.key = VIEWER
     assert node.api.get("/api/v1/rules/down/dead-letters?from=x")[0] == 400
-    last = "/api/v1/rules/down/dead-letters?from=1000&contains="
+    last = "/api/v1/rules/down/dead-letters?from=1050&contains="
     seen = node.api.get(last + "down")[1]
     assert '"qoslevel is not 0, 1 or 2"' in seen and "door" not in seen
     for hidden in ("pin-12", "door"):
