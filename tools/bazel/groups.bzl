@@ -46,10 +46,6 @@ GROUPS = {
         "//proto:command",
     ]),
     "node": _group([
-        "//broker/modes/takeover:protocol",
-        "//broker/modes/takeover",
-        "//broker/modes/postgresql/spool",
-        "//broker/modes/postgresql/commands",
         "//broker/modes/postgresql/admin",
         "//broker/session/control",
         "//broker/session/dry_run",
@@ -57,6 +53,12 @@ GROUPS = {
     ], _SMALL),
     "cli": _group(["//broker/cli"], _SMALL),
     "rocketmq": _group(["//rules/rocketmq", "//rules/remoting", "//proto:rocketmq"]),
+    "modes": _group([
+        "//broker/modes/takeover:protocol",
+        "//broker/modes/takeover",
+        "//broker/modes/postgresql/spool",
+        "//broker/modes/postgresql/commands",
+    ], _SMALL),
     "configuration": _group(["//broker/access/catalog", "//broker/operate/metrics", "//broker/config/settings", "//broker/config", "//broker/operate", "//broker/operate/history", "//proto:catalog"], _SMALL),
     "protocol": _group(["//base", "//broker/mqtt", "//broker/core"], _HOT),
 }
