@@ -52,7 +52,10 @@ fetch_for() { # part: its packages of Python, Node, Go, Rust and Java
         tests/e2e/java/run.sh --fetch && fetch_kubernetes_programs
       ;;
     packaging) fetch_kubernetes_programs ;;
-    combinations) fetch_for clients && fetch_old_glibc && { [ "$EUID $release" != "0 12" ] || tests/e2e/debian.sh; } ;;
+    combinations)
+      fetch_for clients && tests/e2e/clients/fetch.sh nodered && fetch_old_glibc &&
+        { [ "$EUID $release" != "0 12" ] || tests/e2e/debian.sh; }
+      ;;
     backends | no-database | more-backends) (. tools/kafka/env.sh && kafka_fetch) && fetch_rocketmq && { ((quick)) || tools/rocketmq4/fetch.sh; } ;;
     node) fetch_for clients && fetch_for backends ;; # of the sanitizers
   esac
