@@ -137,6 +137,24 @@ void check_role_of_user(const checker& k, int i) {
                 : "give the user a role, or add this role, which is the default for users");
 }
 
+void check_device_role(const checker& k) {
+  const proto::Product& p = k.config.product();
+  const std::string key = "product.device_role";
+  const std::string missing =
+      "is missing, so a device credential without a role could read and command every device";
+  const std::string hint =
+      "name one of access.roles. To allow all of product.topics, as the cloud service does, write "
+      "product: {device_role: \"\"}";
+  if (k.is_blank("product", "device_role"))
+    k.fault(key, "has no value", hint);
+  else if (!p.device_role().empty() && !has_role(k.config.access(), p.device_role()))
+    k.fault(key, "there is no role \"" + p.device_role() + '"', "add it to access.roles");
+  else if (!p.has_device_role() && !p.keys().empty())
+    k.fault(key, missing, hint);
+  else if (!p.has_device_role() && !p.topics().empty())
+    k.warn(key, missing + ". Hint: " + hint);
+}
+
 }  // namespace
 
 void check_roles(const checker& k) {
@@ -150,12 +168,7 @@ void check_roles(const checker& k) {
       warn_of_automatic_subscription(k, i);
   for (int i = 0; i < a.users_size(); ++i)
     if (a.roles_size() > 0 || a.users(i).has_role()) check_role_of_user(k, i);
-  if (const std::string& name = k.config.product().device_role();
-      !name.empty() && !has_role(a, name))
-    k.fault("product.device_role", "there is no role \"" + name + '"', "add it to access.roles");
-  if (k.is_blank("product", "device_role"))
-    k.fault("product.device_role", "has no value",
-            "name a role; \"\" allows all of product.topics");
+  check_device_role(k);
   if (a.roles_size() > 0 && a.anonymous() && !has_role(a, access::anonymous_role))
     k.warn(
         "access.roles",

@@ -32,7 +32,7 @@ listeners:
   - {name: backends, transport: amqp, address: "127.0.0.1:$((PORT + 1))"}
 http: {address: "127.0.0.1:$((PORT + 2))"}
 access: {anonymous: true}
-product: {keys: [{id: KEY, secret: of-the-bench}], topics: [home]}
+product: {keys: [{id: KEY, secret: of-the-bench}], topics: [home], device_role: ''}
 rules: [{id: home, type: outbound, topic: home, queue: home}]
 C
 "$DUNLIN_BIN" serve --config "$TMP/dunlin.yaml" >"$TMP/dunlin.log" 2>&1 &

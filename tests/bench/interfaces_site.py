@@ -94,7 +94,11 @@ class Site:
             "limits": {"address_connects_per_s": 0},
             "commands": {"enabled": True},
             "history": {"enabled": True, "clients": ["own*"], "topics": ["home/seen"]},
-            "product": {"keys": [{"id": KEY, "secret": SECRET}], "topics": ["home", "up"]},
+            "product": {
+                "keys": [{"id": KEY, "secret": SECRET}],
+                "topics": ["home", "up"],
+                "device_role": "",
+            },
             "connectors": [
                 self.webhook.connector() | {"name": "webhook"},
                 self.remote.connector(client_id=node.folder.name) | {"name": "mqtt"},

@@ -32,7 +32,7 @@ def config():
                 {"name": "backend", "client_id": "any", "topics": [{"filter": "#"}]},
             ],
         },
-        product={"keys": [{"id": KEY, "secret": SECRET}], "topics": ["prod"]},
+        product={"keys": [{"id": KEY, "secret": SECRET}], "topics": ["prod"], "device_role": ""},
         limits={"session_expiry_max_s": YEARS},
         embedded_queue={"retention_s": YEARS},
     )

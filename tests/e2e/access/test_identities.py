@@ -105,7 +105,12 @@ def test_a_lock_out_closes_that_certificate_on_every_node_and_no_other(registry_
 
 def test_the_certificate_actions_of_the_sdk(make_node, tmp_path):
     ca, address = Authority(tmp_path), f"127.0.0.1:{free_ports(1)[0]}"
-    product = {"keys": [{"id": "key", "secret": ADMIN}], "topics": ["home"], "address": address}
+    product = {
+        "keys": [{"id": "key", "secret": ADMIN}],
+        "topics": ["home"],
+        "device_role": "",
+        "address": address,
+    }
     rules = [{"id": "status", "type": "status", "group": "GID_a", "queue": "status"}]
     node = add_registry(
         make_node({**BASE, "product": product, "rules": rules}, start=False), ca
@@ -318,7 +323,7 @@ def test_a_control_character_in_a_name_is_refused_with_its_line(make_node, tmp_p
 
 
 def test_only_hashes_are_stored_and_the_audit_log_survives_a_crash(make_node, tmp_path):
-    product = {"keys": [{"id": "key", "secret": ADMIN}], "topics": ["home"]}
+    product = {"keys": [{"id": "key", "secret": ADMIN}], "topics": ["home"], "device_role": ""}
     node = make_node(
         {**BASE, "access": {**BASE["access"], "hash_passwords": True}, "product": product}
     )

@@ -22,7 +22,11 @@ ROLES = [
 CONFIG = {
     "http": {"keys": [{"name": "admin", "role": "admin", "secret": ADMIN}]},
     "access": {"roles": ROLES, "users": [{"name": "root", "password": "pw"}]},
-    "product": {"keys": [{"id": "LTAI5tTest", "secret": ADMIN}], "topics": ["home"]},
+    "product": {
+        "keys": [{"id": "LTAI5tTest", "secret": ADMIN}],
+        "topics": ["home"],
+        "device_role": "",
+    },
     "commands": {"enabled": True},
 }
 WITHOUT_COMMANDS = CONFIG | {"commands": {"enabled": False}}  # they need a database in a cluster

@@ -158,7 +158,11 @@ def test_every_route_has_an_example_that_works(make_node):
         "history": {"enabled": True},
         "commands": {"enabled": True},
         "access": {"roles": everything},
-        "product": {"keys": [{"id": "LTAI5tExample", "secret": ADMIN}], "topics": ["home"]},
+        "product": {
+            "keys": [{"id": "LTAI5tExample", "secret": ADMIN}],
+            "topics": ["home"],
+            "device_role": "",
+        },
     })
     node.api.key = ADMIN
     lamp, door = Wire.open(node.port, "lamp"), Wire.open(node.port, "door")

@@ -34,7 +34,7 @@ CONFIG = {
     "node": {"drain_s": 1},
     "http": {"keys": [{"name": "admin", "role": "admin", "secret": ADMIN}]},
     "access": {"roles": ROLES},
-    "product": {"keys": [{"id": KEY, "secret": SECRET}], "topics": ["home"]},
+    "product": {"keys": [{"id": KEY, "secret": SECRET}], "topics": ["home"], "device_role": ""},
     "commands": {"enabled": True},
 }
 LONG_LEASE = {"store": {"postgresql": {"lease_ms": 60_000}}}  # outlasts every fault here

@@ -23,7 +23,11 @@ CONFIG = {
         ],
         "roles": [{"name": "default", "topics": [OWN, {"filter": "news/#"}]}, BACKEND],
     },
-    "product": {"keys": [{"id": KEY, "secret": SECRET}], "topics": ["prod", "prod2"]},
+    "product": {
+        "keys": [{"id": KEY, "secret": SECRET}],
+        "topics": ["prod", "prod2"],
+        "device_role": "",
+    },
 }
 # The kit probes a cluster with anonymous clients.
 OPEN = {"anonymous": True, "roles": [*CONFIG["access"]["roles"], {**BACKEND, "name": "anonymous"}]}

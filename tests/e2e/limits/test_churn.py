@@ -31,7 +31,7 @@ EVERYTHING = {"client_id": "any", "topics": [{"filter": "#"}]}
 CONFIG = {
     "http": {"keys": [ADMIN]},
     "access": {"roles": [{"name": name, **EVERYTHING} for name in ("default", "anonymous")]},
-    "product": {"keys": [{"id": "key", "secret": "s" * 30}], "topics": ["home"]},
+    "product": {"keys": [{"id": "key", "secret": "s" * 30}], "topics": ["home"], "device_role": ""},
     "commands": {"enabled": True, "retention_s": 1, "subscribe_wait_ms": 0},
     "limits": {"retained_messages_max": MESSAGES * 3 // 2, "sys_interval_s": 0},
     # RocksDB's write buffers get a tenth of this, so that they do not hide a leak for hours.

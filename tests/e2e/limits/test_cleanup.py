@@ -212,7 +212,7 @@ def test_a_deleted_rule_returns_the_commands_that_it_holds(deploy):
 
 @deployments(POSTGRESQL)
 def test_catalog_removals_expire_and_revocations_stay(deploy):
-    product = {"keys": [{"id": "key", "secret": "s" * 30}], "topics": ["home"]}
+    product = {"keys": [{"id": "key", "secret": "s" * 30}], "topics": ["home"], "device_role": ""}
     roles = [{"name": "default", "topics": [{"filter": "#"}]}]
     node = deploy.single(API | {"product": product, "access": {"anonymous": False, "roles": roles}})
     sql = deploy.database.sql

@@ -67,6 +67,7 @@ def capped(make_node, tmp_path):
                 "address": f"127.0.0.1:{port}",
                 "topics": ["home"],
                 "keys": [{"id": "id", "secret": "s" * 32}],
+                "device_role": "",
             },
             "rules": [{"id": "x", "type": "outbound", "topic": "sensors", "queue": "x"}],
         },

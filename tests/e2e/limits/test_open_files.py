@@ -21,7 +21,12 @@ pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(240)]
 FILES, CLIENTS = 600, 450
 QUOTA_EXCEEDED = {5: 0x97, 4: 3}
 KEY, SECRET = "LTAI5tTest", "TestSecret0123456789"
-PRODUCT = {"keys": [{"id": KEY, "secret": SECRET}], "topics": ["home"], "instance": "any"}
+PRODUCT = {
+    "keys": [{"id": KEY, "secret": SECRET}],
+    "topics": ["home"],
+    "device_role": "",
+    "instance": "any",
+}
 
 
 @pytest.fixture(scope="module")

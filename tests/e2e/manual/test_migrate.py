@@ -326,6 +326,7 @@ def product(make_node, secret):
     config = {
         "product": {
             "keys": [{"id": "K", "secret": secret}],
+            "device_role": "",
             "topics": ["home"],
             "address": openapi,
         },

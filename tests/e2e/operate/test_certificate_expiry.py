@@ -41,6 +41,7 @@ def test_every_certificate_ca_file_and_crl_has_its_expiry(deploy, tmp_path):
             "instance": "test",
             "topics": ["home"],
             "keys": [{"id": "backend", "secret": "a1" * 16}],
+            "device_role": "",
             "tls": tls[6],
         },
         "connectors": [{"name": "hook", "webhook": {"url": url, "tls": tls[7]}}],

@@ -243,7 +243,13 @@ def test_without_history_nothing_is_added_or_stored(make_node):
 def test_the_trace_actions_of_the_official_sdk(make_node):
     address = f"127.0.0.1:{free_ports(1)[0]}"
     keys = [{"id": KEY, "secret": SECRET}]
-    product = {"address": address, "keys": keys, "topics": ["home"], "instance": INSTANCE}
+    product = {
+        "address": address,
+        "keys": keys,
+        "topics": ["home"],
+        "device_role": "",
+        "instance": INSTANCE,
+    }
     node = make_node({**HISTORY, "product": product, "access": {"anonymous": True}})
     node.sdk = Client(Config(KEY, SECRET, endpoint=address, protocol="http"))
     leave(node, "lamp")

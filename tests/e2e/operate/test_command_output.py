@@ -19,7 +19,11 @@ ROLES = [{"name": n, "client_id": "any", "topics": [{"filter": "#"}]} for n in (
 CONFIG = {
     "http": {"keys": [ADMIN]},
     "access": {"anonymous": False, "roles": ROLES},
-    "product": {"keys": [{"id": "key", "secret": "TestSecret0123456789"}], "topics": ["home"]},
+    "product": {
+        "keys": [{"id": "key", "secret": "TestSecret0123456789"}],
+        "topics": ["home"],
+        "device_role": "",
+    },
 }
 SALT = b"0123456789ab"
 DIGEST = hashlib.pbkdf2_hmac("sha512", b"pw", SALT, 101)

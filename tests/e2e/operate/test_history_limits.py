@@ -169,7 +169,13 @@ def test_trace_actions_use_a_trace_and_find_one_event_among_many(deploy):
         deploy, {"history": {"events_per_s_max": 100_000}, "access": {"anonymous": True}}
     )
     address, keys = f"127.0.0.1:{free_ports(1)[0]}", [{"id": KEY, "secret": SECRET}]
-    product = {"address": address, "keys": keys, "topics": ["home"], "instance": INSTANCE}
+    product = {
+        "address": address,
+        "keys": keys,
+        "topics": ["home"],
+        "device_role": "",
+        "instance": INSTANCE,
+    }
     node.config["product"] = product
     restart(node)
     wait_ms = int(WAIT_S * 1000)  # with a sanitizer, 10,000 events outlast the SDK's default

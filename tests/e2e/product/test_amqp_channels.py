@@ -28,7 +28,12 @@ def node(make_node):
 
 
 def start_with_amqp(make_node):
-    product = {"keys": [{"id": KEY, "secret": SECRET}], "topics": ["home"], "instance": "any"}
+    product = {
+        "keys": [{"id": KEY, "secret": SECRET}],
+        "topics": ["home"],
+        "device_role": "",
+        "instance": "any",
+    }
     rules = [{"id": "home", "type": "outbound", "topic": "home", "queue": "up"}]
     node = make_node({"product": product, "rules": rules}, start=False)
     (node.amqp_port,) = free_ports(1)

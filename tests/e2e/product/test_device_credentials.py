@@ -30,7 +30,7 @@ ROLES = [
 CONFIG = {
     "http": {"keys": [{"name": "admin", "role": "admin", "secret": ADMIN}]},
     "access": {"roles": ROLES},
-    "product": {"keys": [{"id": KEY, "secret": SECRET}], "topics": ["home"]},
+    "product": {"keys": [{"id": KEY, "secret": SECRET}], "topics": ["home"], "device_role": ""},
 }
 
 
@@ -113,6 +113,20 @@ def test_one_key_confines_the_credentials_of_the_sdk(deploy):
     assert [dunlin(far, *test, f"home/{name}/a")[0] for name in (LOCK, OTHER)] == [0, 1]
 
 
+def test_a_node_with_keys_does_not_start_without_a_device_role(deploy):
+    node = deploy.single(CONFIG)
+    node.stop()
+    rewrite(node, product={k: v for k, v in CONFIG["product"].items() if k != "device_role"})
+    for command in ("check", "serve"):
+        code, _, said = dunlin(node, command)
+        assert code == 2 and 'write product: {device_role: ""}' in said
+    for choice in ("own", ""):
+        assert dunlin(node, "check", "--set", f"product.device_role={choice}")[::2] == (0, "")
+    rewrite(node, product={"topics": ["home"]})
+    code, _, said = dunlin(node, "check")
+    assert code == 0 and "product.device_role: is missing" in said
+
+
 def test_a_role_of_its_own_outlasts_new_secrets(deploy):
     nodes = start(deploy, {"product": {"device_role": "own"}})
     near, far = nodes[0], nodes[-1]
@@ -151,8 +165,13 @@ def test_a_missing_role_allows_nothing_and_loses_no_message(deploy):
     assert connect(node, lock, **KEPT).take().payload == b"kept"
 
     change(node, "product", device_role="own")
-    for product, text in (({"device_role": "nobody"}, "no role"), ({}, "is missing")):
-        rewrite(node, product=CONFIG["product"] | product)
+    omitted = {k: v for k, v in CONFIG["product"].items() if k != "device_role"}
+    for product, text in (
+        (omitted | {"device_role": "nobody"}, "no role"),
+        (omitted, "is missing"),
+        ({"topics": ["home"]}, "is missing"),
+    ):
+        rewrite(node, product=product)
         status, answer = reload(node)
         assert status != 200 and text in str(answer) and "product.device_role" in str(answer)
     change(node, "product", device_role="")

@@ -25,7 +25,12 @@ from kit.wire import Wire
 pytestmark = pytest.mark.dunlin
 ADMIN = "the-key-of-an-administrator"
 BASE = {
-    "product": {"keys": [{"id": KEY, "secret": SECRET}], "topics": ["home"], "instance": INSTANCE},
+    "product": {
+        "keys": [{"id": KEY, "secret": SECRET}],
+        "topics": ["home"],
+        "device_role": "",
+        "instance": INSTANCE,
+    },
     "http": {"keys": [{"name": "admin", "role": "admin", "secret": ADMIN}]},
     "access": {"anonymous": False, "roles": [{"name": "default", "topics": [{"filter": "#"}]}]},
 }

@@ -28,7 +28,11 @@ CONFIG = {
             {"name": "hashed", "hash": mosquitto_hash("pw")},
         ]
     },
-    "product": {"keys": [{"id": "LTAI5tTest", "secret": SECRET}], "topics": ["home"]},
+    "product": {
+        "keys": [{"id": "LTAI5tTest", "secret": SECRET}],
+        "topics": ["home"],
+        "device_role": "",
+    },
 }
 
 
@@ -141,7 +145,7 @@ def test_a_reload_reads_the_secret_of_a_key_again(make_node, tmp_path):
     file = tmp_path / "secret"
     file.write_text(SECRET)
     keys = [{"id": "LTAI5tTest", "secret_file": str(file)}]
-    node = make_node({"product": {"keys": keys, "topics": ["home"]}})
+    node = make_node({"product": {"keys": keys, "topics": ["home"], "device_role": ""}})
     user = "Signature|LTAI5tTest|any"
     assert log_in(node, "c1", user, sign("c1"))[1] == 0
     file.write_text("AnotherSecret0123456789")

@@ -32,6 +32,7 @@ def node(make_node, authority):
         {
             "product": {
                 "keys": [{"id": KEY, "secret": SECRET}],
+                "device_role": "",
                 "topics": ["home"],
                 "instance": INSTANCE,
                 "address": f"127.0.0.1:{port}",

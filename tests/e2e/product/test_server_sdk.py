@@ -21,7 +21,11 @@ RULES = [
 def node(java_tools, make_node):
     node = make_node(
         {
-            "product": {"keys": [{"id": KEY, "secret": SECRET}], "topics": ["home"]},
+            "product": {
+                "keys": [{"id": KEY, "secret": SECRET}],
+                "topics": ["home"],
+                "device_role": "",
+            },
             "rules": RULES,
         },
         start=False,

@@ -19,7 +19,7 @@ def nodes(rocketmq, deploy, uid):
     far = Relay(rocketmq.grpc_port, delay_s=0.4)  # messages are on their way when a node stops
     config = {
         "rocketmq": {"endpoint": f"127.0.0.1:{far.port}"},
-        "product": {"keys": [{"id": KEY, "secret": SECRET}], "topics": ["home"]},
+        "product": {"keys": [{"id": KEY, "secret": SECRET}], "topics": ["home"], "device_role": ""},
         "rules": [{"id": "home", "type": "outbound", "topic": "home", "queue": queue}],
     }
     made = deploy(config, count=3, start=False)

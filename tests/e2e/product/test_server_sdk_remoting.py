@@ -16,7 +16,7 @@ from kit.server_sdk import KEY, SECRET, Sdk
 from kit.slow import WAIT_S
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(600)]
-PRODUCT = {"keys": [{"id": KEY, "secret": SECRET}], "topics": ["home", "farm"]}
+PRODUCT = {"keys": [{"id": KEY, "secret": SECRET}], "topics": ["home", "farm"], "device_role": ""}
 RULES = [
     {"id": "home", "type": "outbound", "topic": "home", "queue": "home", **FAST},
     {"id": "farm", "type": "outbound", "topic": "farm", "queue": "farm", **FAST},

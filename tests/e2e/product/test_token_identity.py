@@ -24,7 +24,7 @@ DOOR = "GID_a@@@door"
 ADMIN_KEY = {"name": "admin", "secret": "0123456789abcdef0123", "role": "admin"}
 CONFIG = {
     "commands": {"enabled": True, "subscribe_wait_ms": 0},
-    "product": {"keys": [{"id": KEY, "secret": SECRET}], "topics": ["home"]},
+    "product": {"keys": [{"id": KEY, "secret": SECRET}], "topics": ["home"], "device_role": ""},
 }
 
 

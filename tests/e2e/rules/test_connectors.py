@@ -243,7 +243,7 @@ def test_a_secret_in_the_place_of_a_file_name_is_not_printed(dunlin_bin, tmp_pat
         "connectors": [{"name": f"c{n}", **section} for n, section in enumerate(sections)],
         "access": {"jwt": {"keys_file": slip}, "http": {"url": url, "headers_file": slip}},
         "http": {"keys": [{"name": "a", "secret_file": slip}]},
-        "product": {"keys": [{"id": "a", "secret_file": slip}], "topics": ["a"]},
+        "product": {"keys": [{"id": "a", "secret_file": slip}], "topics": ["a"], "device_role": ""},
         "store": {
             "sessions": "postgresql",
             "postgresql": {"url": f"postgresql://a@{server}/a", "password_file": slip},

@@ -36,7 +36,7 @@ def node(make_node, database):
     config = {
         "store": {"postgresql": {"lease_ms": 60_000}},
         "http": {"connections_max": 24, "bodies_bytes_max": 150_000},
-        "product": {"keys": keys, "topics": ["home"], "address": address},
+        "product": {"keys": keys, "topics": ["home"], "device_role": "", "address": address},
     }
     with contextlib.closing(database.link()) as link:
         node = make_node(merge(link.config(), config))

@@ -68,7 +68,11 @@ def nodes(module_deploy, authority, webhook):
     config = {
         "access": ACCESS | {"roles": roles},
         "http": {"keys": [{"name": "admin", "role": "admin", "secret": ADMIN}]},
-        "product": {"keys": [{"id": "LTAI5tExample", "secret": "ak"}], "topics": ["loadtest"]},
+        "product": {
+            "keys": [{"id": "LTAI5tExample", "secret": "ak"}],
+            "topics": ["loadtest"],
+            "device_role": "",
+        },
         "connectors": [{"name": "load", "webhook": {"url": f"http://{webhook}/reports"}}],
         "rules": [{"id": "up", "type": "outbound", "connector": "load", "topics": ["hook/#"]}],
     }
