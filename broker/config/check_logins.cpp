@@ -98,6 +98,29 @@ void check_login_service(const checker& k, const proto::LoginService& s) {
             std::string(headers.status().message()), "write \"Authorization: Bearer SECRET\"");
 }
 
+void check_external_prefix(const checker& k) {
+  const proto::Access& a = k.config.access();
+  const std::string key = "access.external_prefix";
+  const auto fits_topic_and_id = [](unsigned char c) {
+    return absl::ascii_isalnum(c) || std::string_view("_-.:").contains(static_cast<char>(c));
+  };
+  const auto names_users = [](const proto::Listener& l) {
+    return l.tls().user_name_from() != proto::UserName::NONE;
+  };
+  if (a.external_prefix().size() > 64 ||
+      !std::ranges::all_of(a.external_prefix(), fits_topic_and_id))
+    k.fault(key, '"' + a.external_prefix() + "\" cannot begin a user name",
+            "up to 64 of A-Z a-z 0-9 _ - . :, for example \"app:\"");
+  if (!a.has_external_prefix() && (a.has_jwt() || a.has_http()) &&
+      std::ranges::any_of(k.config.listeners(), names_users))
+    k.fault(key,
+            std::string("is missing, so a user of ") +
+                (a.has_jwt() ? "access.jwt" : "access.http") +
+                " could take the name of a certificate, and get that device's messages",
+            "set a prefix such as \"app:\", which changes %u and the client IDs of those users. If "
+            "an equal name means the same user, write access: {external_prefix: \"\"}");
+}
+
 void check_registry_use(const checker& k) {
   const auto& c = k.config;
   for (const auto& [key, tls] : {std::pair("http", &c.http().tls()),
@@ -151,6 +174,7 @@ void check_logins(const checker& k) {
   if (a.has_external_grants() && a.external_grants() && a.roles().empty())
     k.fault("access.external_grants", "requires access.roles",
             "add roles: without them, everybody may do everything");
+  check_external_prefix(k);
   check_registry_use(k);
 }
 

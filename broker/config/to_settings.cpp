@@ -189,6 +189,7 @@ settings to_settings(const config& c) {
   s.purges_on_reload = c.access().purge_on_reload();
   s.external_grants = uses_external_grants(c);
   s.accepts_jwts = c.access().has_jwt();
+  s.external_prefix = c.access().external_prefix();
   s.product = to_product_keys(c, s.roles.get());
   s.reserves_credential_ids = c.product().reserve_credential_ids();
   s.counts_amqp_disconnects = c.product().amqp_count_disconnects();

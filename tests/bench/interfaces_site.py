@@ -85,6 +85,7 @@ class Site:
             "hash_passwords": False,  # hashing would be most of the time of filling
             "users": [{"name": "ann", "password": PASSWORD}],
             "roles": [{"name": name} | EVERYTHING for name in ("anonymous", "default")],
+            "external_prefix": "",
             "jwt": {"keys_file": str(keys), "issuer": "", "audience": ""},
             "http": {"url": f"http://127.0.0.1:{self.service.server_port}/"},
         }

@@ -207,7 +207,7 @@ verdict check_certified(const login& l, const store* items) {
 
 // Whoever issues the tokens may widen permissions only if access.jwt.acl_claim says so.
 verdict let_in_with_claim(User u, const login& l, std::string_view acl, bool replaces_role) {
-  auto topics = read_emqx_acl(acl, {l.client_id, l.user_name});
+  auto topics = read_emqx_acl(acl, {l.client_id, u.name()});
   if (!topics.ok())
     return {reason::not_authorized,
             "the token is refused: " + std::string(topics.status().message())};
@@ -350,11 +350,11 @@ verdict check_token(const login& l, const access::web_tokens* keys) {
             .ask_keys = holder.key_is_unknown};
   if (!l.user_name.empty() && l.user_name != holder.user)
     return {reason::bad_user_name_or_password, "the token belongs to another user"};
-  // A client that sends no user name must not bypass the precedence of access.users.
-  if (l.users && l.users->has(holder.user))
-    return {reason::bad_user_name_or_password, "the token names a user of access.users"};
   User u;
-  u.set_name(holder.user);
+  u.set_name(l.external_prefix + holder.user);
+  // A client that sends no user name must not bypass the precedence of access.users.
+  if (l.users && l.users->has(u.name()))
+    return {reason::bad_user_name_or_password, "the token names a user of access.users"};
   if (holder.roles_are_list && l.roles && keys->settings().configured_role_order)
     if (const access::role_ptr first = l.roles->first_of(holder.roles)) u.set_role(first->name());
   for (const std::string& name : holder.roles)
@@ -394,7 +394,10 @@ verdict check(const login& l, const sources& s) {
   const bool is_nameless = l.user_name.empty();
   // A custom identity, which any product key can create, must not hide a user of the service.
   const bool is_identity = !user.sign_mode().empty() && !is_configured;
-  if (s.service && (is_unknown || is_identity) && !is_nameless) return {.ask_service = true};
+  if (s.service && (is_unknown || is_identity) && !is_nameless) {
+    if (l.users && l.users->has(l.external_prefix + l.user_name)) return refuse(l, false);
+    return {.ask_service = true};
+  }
   const bool may_be_anybody = is_nameless || !l.users || l.users->empty();
   if (is_unknown && may_be_anybody && l.anonymous) return {.user = l.user_name};
   verdict refusal = refuse(l, is_configured, !is_unknown);

@@ -31,6 +31,7 @@ struct login {
   std::shared_ptr<const access::product_keys> product = {};
   bool by_certificate = false;          // user_name is that of a verified certificate
   std::function<bool()> has_left = {};  // the client, so nobody needs the verdict; may be empty
+  std::string external_prefix = {};     // of the users of tokens and of the service
 };
 
 // What a login has relied on besides its user and role. The node records it, and compares it with

@@ -31,6 +31,7 @@ struct settings {
   bool purges_on_reload = false;
   bool external_grants = false;  // then there are roles
   bool accepts_jwts = false;
+  std::string external_prefix = {};
   proto::Trace trace = {};
   bool anonymous = true;                                  // clients without credentials are let in
   bool admits_certificates = false;                       // likewise, if they have a certificate
@@ -52,6 +53,9 @@ struct settings {
     const auto it = anonymous_at.find(listener);
     return it == anonymous_at.end() ? anonymous || (has_certificate && admits_certificates)
                                     : it->second;
+  }
+  bool is_name_of_external_user(std::string_view user) const {
+    return !external_prefix.empty() && user.starts_with(external_prefix);
   }
   // Without a cap, only the store bounds a stored queue (core/queue_room.hpp).
   bool has_queue_cap() const {

@@ -42,7 +42,7 @@ catalog::verdict to_verdict(const catalog::login_decision& d, const catalog::log
   if (!d.answer.allow())
     return {reason::bad_user_name_or_password,
             "the authentication service (access.http) denied the login"};
-  const catalog::User u = to_user(d.answer, l.user_name);
+  const catalog::User u = to_user(d.answer, l.external_prefix + l.user_name);
   catalog::verdict v = d.has_acl ? let_in_with_acl(u, l) : let_external_user_in(u, l);
   v.disconnect_ms = d.expires_ms;
   return v;
@@ -103,8 +103,9 @@ service_reply read_service_response(const proto::LoginService& options, const ca
   if (options.format() == proto::LoginService::DUNLIN) {
     if (is_complete || r.status == 401 || r.status == 403) return read_reply(r.status, r.body);
   } else if (is_complete || catalog::is_emqx_refusal(r.status)) {
+    const std::string user = l.external_prefix + l.user_name;
     return catalog::read_emqx_reply(r.status, json_of_response(r),
-                                    {{l.client_id, l.user_name}, options.superuser_role()},
+                                    {{l.client_id, user}, options.superuser_role()},
                                     static_cast<uint64_t>(wall_clock_ms()));
   } else if (r.failed == failure::too_large && r.status == 200) {  // it may have a long acl
     return {service_reply::invalid, {}, r.error};
@@ -112,10 +113,12 @@ service_reply read_service_response(const proto::LoginService& options, const ca
   return {service_reply::outage, {}, r.error};
 }
 
-// Everything that the service is asked about, except the port. Only the password can contain NUL.
+// Everything that the service is asked about, except the port, and the prefix, which an acl may
+// contain. Only the password can contain NUL.
 std::string cache_key(const catalog::login& l) {
   const std::string host(host_of_client(l.address));
-  return l.listener + '\0' + host + '\0' + l.client_id + '\0' + l.user_name + '\0' + l.password;
+  return l.listener + '\0' + host + '\0' + l.client_id + '\0' + l.external_prefix + '\0' +
+         l.user_name + '\0' + l.password;
 }
 
 }  // namespace

@@ -14,6 +14,7 @@
 #include "broker/mqtt/decode.hpp"
 #include "broker/mqtt/encode.hpp"
 #include "broker/session/connect/client_role.hpp"
+#include "broker/session/connect/login_check.hpp"
 #include "broker/session/connect/partial_connect.hpp"
 #include "broker/session/connect/refusal.hpp"
 #include "broker/session/connect/rules.hpp"
@@ -159,6 +160,8 @@ class handshake final : public net::consumer {
         return refuse(c.ver, reason::not_authorized, why, true);
     const settings& s = node_.in_force();
     users_ = s.users;
+    if (s.is_name_of_external_user(certified))
+      return refuse(c.ver, reason::not_authorized, certificate_has_external_name, true);
     if (!certified.empty()) {
       // The catalog may have a user of this name.
       if ((s.roles || certificate_) && catalog::has_sources()) return begin_check(c, f, certified);
@@ -246,6 +249,7 @@ class handshake final : public net::consumer {
                      s->roles,
                      s->product,
                      !certified.empty()};
+    check_->login.external_prefix = s->external_prefix;
     check_on_worker(
         [](late_check& x) { return catalog::check(x.login, catalog::sources_of_this_node()); });
   }

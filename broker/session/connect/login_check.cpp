@@ -130,6 +130,10 @@ class login_checker {
       return "anonymous clients are no longer allowed";
     if (r_.by_certificate() && s_.without_certificate_users.contains(r_.listener()))
       return "its listener no longer takes user names from certificates";
+    if (r_.by_certificate() && s_.is_name_of_external_user(r_.user()))
+      return certificate_has_external_name;
+    if (r_.login() == LoginRecord::EXTERNAL && !r_.user().starts_with(s_.external_prefix))
+      return "its user name lacks access.external_prefix";
     if (held_ && held_->role && held_->role->is_confined() && !s_.product)
       return "product.topics was removed";
     if (r_.login() != LoginRecord::CATALOG_USER && r_.login() != LoginRecord::EXTERNAL)

@@ -16,6 +16,9 @@
 
 namespace dunlin {
 
+inline constexpr const char* certificate_has_external_name =
+    "the user name of its certificate begins with access.external_prefix";
+
 class client;
 
 catalog::LoginRecord record_login(const node_context& n, const identity& who,
