@@ -70,6 +70,7 @@ role::role(role_lines lines, std::vector<std::string> closed_groups)
       publishes_anywhere_(lines.publishes_anywhere),
       p2p_by_wildcard_(lines.p2p_by_wildcard),
       tolerates_any_id_(lines.tolerates_any_id),
+      disconnects_v3_(lines.disconnects_v3),
       closed_groups_(std::move(closed_groups)) {
   add(std::move(lines.rights));
   own_denials_ = static_cast<uint32_t>(denials_.size());

@@ -47,6 +47,7 @@ struct role_lines {
   bool publishes_anywhere = false;  // publishing needs no permission, but denials apply
   bool p2p_by_wildcard = false;     // as in Alibaba Cloud, "parent/#" includes parent/p2p/...
   bool tolerates_any_id = false;    // the rights are enforced, but `any_client_id` is not yet
+  bool disconnects_v3 = false;      // a denied message ends a connection of MQTT 3.x
 };
 
 struct decision {
@@ -75,6 +76,7 @@ class role {
   const std::string& name() const { return name_; }
   bool enforced() const { return enforced_; }
   bool ends_connection() const { return ends_connection_; }
+  bool disconnects_v3() const { return disconnects_v3_; }
   // A copy that allows nothing outside these filters, whatever its permissions say. It confines the
   // clients of the product to product.topics.
   role confined_to(std::vector<std::string> scope) const;
@@ -121,7 +123,7 @@ class role {
 
   std::string name_;
   bool any_client_id_, enforced_, ends_connection_;
-  bool publishes_anywhere_, p2p_by_wildcard_, tolerates_any_id_;
+  bool publishes_anywhere_, p2p_by_wildcard_, tolerates_any_id_, disconnects_v3_;
   bool refuses_nothing_ = false;  // only its claim does
   bool looks_at_packets_ = false, is_for_devices_ = false, tolerates_ = false;
   uint32_t own_denials_ = 0, own_permissions_ = 0;  // the rest came with extended_by()

@@ -161,6 +161,7 @@ task<AccessRoles> list_roles(provider& p, request) {
     AccessRole& to = *out.add_roles();
     to.set_name(clean(r.name()));
     to.set_client_id(lower(proto::Role::ClientId_Name(r.client_id())));
+    if (r.denied() == proto::Role::DISCONNECT) to.set_denied("disconnect");
     for (const auto& t : r.topics()) {
       Permission& one = *to.add_topics();
       one.set_filter(clean(t.filter()));

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/recent_troubles.hpp"
+#include "broker/access/role_changes.hpp"
 #include "broker/api/http/proto_json.hpp"
 #include "runtime/rule_refusals.hpp"
 #include "storage/open_writes.hpp"
@@ -268,6 +269,12 @@ void add_backlog_troubles(const Backlogs& all, Troubles& to) {
 void add_recent_troubles(Troubles& to) {
   for (const recent_trouble& t : recent_troubles())
     add(to, clean(t.subject), clean(t.what) + " in the last 10 minutes", clean(t.hint));
+  for (const access::new_denial& d : access::new_denials())
+    add(to, "access",
+        clean("since a change of the roles, role " + d.role + " has denied messages, such as one " +
+              "of client " + d.client_id + " to " + d.topic),
+        "if that is a mistake, correct access.roles and reload; MQTT 3.x clients do not notice a "
+        "denial, unless their role has denied: disconnect");
 }
 
 void add_amqp_dead_letters(Troubles& to) {

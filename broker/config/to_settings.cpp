@@ -1,6 +1,9 @@
 #include "broker/config/to_settings.hpp"
 
+#include <algorithm>
+
 #include "base/crypto.hpp"
+#include "base/wall_clock.hpp"
 #include "broker/config/http_keys.hpp"
 #include "broker/config/openness.hpp"
 #include "broker/config/settings/group_defaults.hpp"
@@ -35,6 +38,7 @@ std::shared_ptr<const access::role_table> to_roles(const config& c) {
     auto& role = all.emplace_back();
     role.name = r.name();
     role.any_client_id = r.client_id() == proto::Role::ANY;
+    role.disconnects_v3 = r.denied() == proto::Role::DISCONNECT;
     for (const auto& t : r.topics()) {
       const bool allows = t.deny() == TopicRight::NONE;
       const auto act = allows ? t.allow() : t.deny();
@@ -195,6 +199,20 @@ settings to_settings(const config& c) {
   s.counts_amqp_disconnects = c.product().amqp_count_disconnects();
   s.guard = to_policy(c);
   s.topics = to_topics(c);
+  return s;
+}
+
+settings reloaded_settings(const config& c, const operate::changes& changed,
+                           const settings& before) {
+  const auto changes_roles = [](const operate::change& one) {
+    return one.key.starts_with("access.roles") || one.key == "access.enforce" ||
+           one.key == "product.device_role" ||
+           (one.key.starts_with("access.users.") && one.key.ends_with(".role"));
+  };
+  settings s = to_settings(c);
+  s.former_roles = before.former_roles;
+  if (std::ranges::any_of(changed, changes_roles))
+    access::add_replaced(s.former_roles, {before.roles, before.product, wall_clock_ms()});
   return s;
 }
 

@@ -414,7 +414,7 @@ std::vector<std::string> service::put_in_force(const config& wanted,
   if (auto s = rules_->prepare(wanted); !s.ok()) return {std::string(s.message())};
   if (auto faults = node_.listeners().change(to_listeners(wanted)); !faults.empty()) return faults;
   catalog_.hold_later_users(wanted);
-  node_.put(to_settings(wanted));
+  node_.put(reloaded_settings(wanted, changed, *node_.shared_settings()));
   observation_.configure(wanted);
   configure_log(wanted);
   log_crashes(static_cast<log::format>(wanted.log().format()));

@@ -10,6 +10,7 @@
 #include "broker/session/acknowledgements.hpp"
 #include "broker/session/command_link.hpp"
 #include "broker/session/connect/delayed_author.hpp"
+#include "broker/session/connect/newly_denied.hpp"
 #include "broker/session/observe/events.hpp"
 #include "broker/session/publisher/admission_wait.hpp"
 #include "broker/session/replies.hpp"
@@ -445,12 +446,15 @@ bool client::refuse(const mqtt::publish& p, reason r) {
   session_.home().count().refused.add();
   observe_refusal(session_, p, r);
   if (session_.trace()) session_.trace()->note("refused", mqtt::to_string(r), std::string(p.topic));
-  if (r == reason::not_authorized && login_ && login_->ends_connection())
-    return fail(r, "it may not publish to this topic");
-  // MQTT 3 cannot refuse a message, and the role's author probably meant to allow this one.
-  if (r == reason::not_authorized && login_ && login_->lacks_p2p_rule() && !is_v5(session_))
-    return fail(r, "no ACL rule allows its point-to-point message");
-  if (r == reason::not_authorized && login_ && p.qos && is_v5(session_)) login_->name_topic_of(p);
+  if (r == reason::not_authorized && login_) {
+    if (const auto role = login_->role()) report_if_newly_denied(*this, *role, p);
+    if (login_->ends_connection() || (!is_v5(session_) && login_->disconnects_v3()))
+      return fail(r, "it may not publish to this topic");
+    // MQTT 3 cannot refuse a message, and the role's author probably meant to allow this one.
+    if (login_->lacks_p2p_rule() && !is_v5(session_))
+      return fail(r, "no ACL rule allows its point-to-point message");
+    if (p.qos && is_v5(session_)) login_->name_topic_of(p);
+  }
   // An exchange that has begun must end with PUBREL, or its receipt would swallow the next message.
   const bool has_begun = p.qos == 2 && session_.hook() && session_.hook()->has_receipt(p.packet_id);
   const uint32_t payload_max = session_.node().limits().payload_bytes_max();

@@ -257,6 +257,12 @@ groups:
     annotations:
       summary: "{{ or $labels.pod $labels.instance }} rejects {{ $value | humanize }} clients per second ({{ $labels.reason }})."
       runbook: "The log names the clients (connect_refused). Devices may have old passwords, or a limit is too low for them."
+  - alert: DunlinNewlyDenied
+    expr: dunlin_newly_denied == 1
+    labels: {severity: warning}
+    annotations:
+      summary: "Since a change of the roles, {{ $labels.role }} denies messages, such as one of {{ $labels.client_id }} to {{ $labels.topic }}."
+      runbook: "If that is a mistake, correct access.roles and reload. MQTT 3.x clients lose these messages, unless their role has denied: disconnect."
   - alert: DunlinLoginServiceFails
     expr: dunlin_login_service_fails == 1
     for: 1m

@@ -34,6 +34,7 @@ tests:
   - {series: 'dunlin_overload_memory_high_bytes{pod="dunlin-0"}', values: 100x60}
   - {series: 'dunlin_reactor_busy_seconds_total{pod="dunlin-0", reactor="0"}', values: 0+29x60}
   - {series: 'dunlin_connects_refused_total{pod="dunlin-0", reason="not_authorized"}', values: 0+100x60}
+  - {series: 'dunlin_newly_denied{pod="dunlin-0", role="default", client_id="meter", topic="meters/meter"}', values: 1x60}
   - {series: 'dunlin_login_service_fails{pod="dunlin-0"}', values: 1x60}
   - {series: 'dunlin_rule_oldest_seconds{pod="dunlin-0", rule="report"}', values: 100x60}
   - {series: 'dunlin_rule_refusing{pod="dunlin-0", rule="report"}', values: 1x60}
@@ -72,6 +73,7 @@ tests:
     - {labels: '{alertname="DunlinMemoryHigh"}', value: 1}
     - {labels: '{alertname="DunlinReactorsBusy"}', value: 1}
     - {labels: '{alertname="DunlinConnectsRefused"}', value: 1}
+    - {labels: '{alertname="DunlinNewlyDenied"}', value: 1}
     - {labels: '{alertname="DunlinLoginServiceFails"}', value: 1}
     - {labels: '{alertname="DunlinRuleStuck"}', value: 1}
     - {labels: '{alertname="DunlinRuleRefusing"}', value: 1}

@@ -10,8 +10,10 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "broker/access/product_keys.hpp"
+#include "broker/access/role_changes.hpp"
 #include "broker/access/roles.hpp"
 #include "broker/access/users.hpp"
 #include "broker/config/settings/topic_settings.hpp"
@@ -43,6 +45,7 @@ struct settings {
   std::shared_ptr<const access::product_keys> product = {};  // null: none
   guard::policy guard = {};                                  // bans, rates, overload
   topic_settings topics = {};
+  std::vector<access::role_version> former_roles = {};  // a reload sets them; the oldest is first
   bool selects = false;  // a message without a trace context may get an ID
   // node_context::put() sets these two.
   bool observes = false;          // history or OpenTelemetry is on

@@ -3,6 +3,7 @@
 #include "base/wall_clock.hpp"
 #include "broker/access/catalog/accounts.hpp"
 #include "broker/access/catalog/certificates.hpp"
+#include "broker/access/role_changes.hpp"
 #include "broker/operate/metrics/prometheus_text.hpp"
 
 namespace dunlin {
@@ -13,6 +14,11 @@ std::string render_identities() {
   w.family("dunlin_jwt_keys_refresh_fails", metric_type::gauge,
            "1 while the keys of access.jwt cannot be refreshed, or the key set is empty.");
   w.sample({}, int64_t{!catalog::state_of_jwt_keys().empty()});
+  w.family("dunlin_newly_denied", metric_type::gauge,
+           "1 for ten minutes after a role has denied a message that it allowed before a reload "
+           "of the last day. One example for each role.");
+  for (const access::new_denial& d : access::new_denials())
+    w.sample({{"role", d.role}, {"client_id", d.client_id}, {"topic", d.topic}}, int64_t{1});
   const auto& registry = catalog::certificates::of_this_node();
   const auto all = registry.count(wall_clock_ms());
   w.family("dunlin_certificate_registrations_skipped_total", metric_type::counter,

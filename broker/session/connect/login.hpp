@@ -69,6 +69,7 @@ class login final : public core::delivery_gate {
   core::refusal_texts* refusals() { return refusals_.get(); }
   // Whether the client is disconnected when it asks for what is forbidden.
   bool ends_connection() const { return rights_ && rights_->role().ends_connection(); }
+  bool disconnects_v3() const { return rights_ && rights_->role().disconnects_v3(); }
   const access::tokens* tokens() const { return tokens_.get(); }
   // These two are as in connect_request.
   const core::shared_text& record() const { return record_; }
