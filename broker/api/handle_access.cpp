@@ -28,7 +28,7 @@ bool is_action(std::string_view s) { return s == "connect" || s == "publish" || 
 }  // namespace
 
 void add_access(router& r, provider& p) {
-  r.add("GET", "/api/v1/access", right::operate, with(p, decide_access))
+  r.add("GET", "/api/v1/access", right::read, with(p, decide_access))
       .describe("Whether a client would be allowed an operation.")
       .query({param::text("userName").about("The user name of the client."),
               param::text("clientId").about("The client ID."),

@@ -183,6 +183,7 @@ result<catalog_change> replace_item(const catalog_provider& c, const catalog::st
   if (const auto fault = kind<T>::fault(what); !fault.empty())
     return error_response(400, fault, kind<T>::form);
   if constexpr (std::is_same_v<Message, User>) {
+    what.clear_purged_former_user();
     // A stored user with such a name can still get another password or role.
     if (what.name() != old.name() && has_control_character(what.name()))
       return error_response(400, "the name contains a control character", kind<T>::form);
@@ -227,6 +228,7 @@ task<User> add_user(provider& p, request r, User in) {
     if (const auto refusal = later.admit(items, in, change->items)) return *refusal;
     return change;
   });
+  if (later.has_purged()) out.set_purged_former_user(true);
   co_return out;
 }
 

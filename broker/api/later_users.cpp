@@ -14,7 +14,8 @@ task<> later_users::change(std::string key, catalog_editor edit) {
       return edited;
     });
     if (unpurged_.empty()) co_return;
-    for (const std::string& name : unpurged_) co_await purge_former_user(node_, name);
+    for (const std::string& name : unpurged_)
+      if (co_await purge_former_user(node_, name)) has_purged_ = true;
     unpurged_.clear();
   }
 }

@@ -25,10 +25,12 @@ class later_users {
   // For a user that `edit` writes. Adds to `changes` what forgets the former user, or refuses.
   std::optional<failure> admit(const catalog::store& items, const catalog::User& u,
                                std::vector<catalog::Item>& changes);
+  bool has_purged() const { return has_purged_; }
 
  private:
   provider& node_;
   std::set<std::string> unpurged_;
+  bool has_purged_ = false;
 };
 
 }  // namespace dunlin::api

@@ -188,12 +188,12 @@ int add_user(const node_command& c, const std::string& path, const user_argument
     }
   }
   catalog::User u;
-  if (a.role.empty()) {
-    const auto before = ask(c, "GET", path + "/" + api::percent_encode(a.name));
-    if (!before || (before->status != 404 && !understood(before, u))) return failed;
-    u.clear_hash();
-    u.clear_grants();
-  } else {
+  const auto before = ask(c, "GET", path + "/" + api::percent_encode(a.name));
+  if (!before || (before->status != 404 && !understood(before, u))) return failed;
+  u.clear_hash();
+  u.clear_grants();
+  if (!a.role.empty()) {
+    u.Clear();
     u.set_role(a.role);
   }
   u.set_name(a.name);
@@ -202,9 +202,30 @@ int add_user(const node_command& c, const std::string& path, const user_argument
   if (!understood(ask(c, "POST", path + "?keepGrants=true", api::to_request_json(u)), told, 201))
     return failed;
   warn_if_configured_user(c, a.name);
+  if (before->status != 404 && !a.role.empty() && !a.password_from_stdin)
+    std::cerr << "note: the user existed, and its password was replaced too. Hint: `dunlin users "
+                 "role NAME ROLE` changes only the role\n";
+  if (told.purged_former_user())
+    std::cerr << "note: a removed user had this name and another password, so its sessions, queued "
+                 "messages and open commands were deleted\n";
   if (a.password_from_stdin) told.clear_secret();
   if (c.json)
     std::cout << api::to_json(told);
+  else
+    print(told);
+  return ok;
+}
+
+int change_user_role(const node_command& c, const std::string& path, const user_arguments& a) {
+  api::NewRole wanted;
+  wanted.set_role(a.role);
+  const auto reply = ask(c, "PUT", path + "/" + api::percent_encode(a.name) + "/role",
+                         api::to_request_json(wanted));
+  catalog::User told;
+  if (!understood(reply, told)) return failed;
+  warn_if_configured_user(c, a.name);
+  if (c.json)
+    std::cout << reply->body;
   else
     print(told);
   return ok;
@@ -258,6 +279,10 @@ void add_user_commands(command_line& c) {
                      "a role of access.roles (default: the user's current role, or \"default\")");
   add_one.add_flag("--password-stdin", a->password_from_stdin,
                    "read the password from the first line of standard input");
+  CLI::App& role = c.ask(users, "role", "change a user's role, and keep its password",
+                         [a](const node_command& n) { return change_user_role(n, path, *a); });
+  role.add_option("name", a->name, "the user name")->required();
+  role.add_option("role", a->role, "a role of access.roles")->required();
   CLI::App& remove_one = c.ask(
       users, "remove", "remove a user, and disconnect its clients", [a](const node_command& n) {
         return a->purges ? purge_user(n, path, a->name) : remove_user(n, path, a->name);

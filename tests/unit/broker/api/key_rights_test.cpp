@@ -105,7 +105,7 @@ const std::map<std::string, std::string> expected = {
     {"POST /api/v1/rules/{id}/pause", "a"},
     {"POST /api/v1/rules/{id}/resume", "a"},
     {"POST /api/v1/rules/test", "oa"},
-    {"GET /api/v1/access", "oa"},
+    {"GET /api/v1/access", "voa"},
     {"POST /api/v1/tokens", "a"},
     {"POST /api/v1/tokens/check", "a"},
     {"POST /api/v1/tokens/revoke", "a"},
