@@ -179,10 +179,10 @@ int print_api_key(const loaded_config& c, bool json) {
               << '\n';
     return failed;
   }
-  const auto secret = configuration::secret_of(*c.values.http().keys().rbegin());
+  const std::string file = configuration::find_generated_key_file(c.values, c.file);
+  const auto secret = configuration::read_secret(file);
   if (!secret.ok()) {
-    std::cerr << configuration::generated_key_file(c.values) << ": "
-              << std::string(secret.status().message())
+    std::cerr << file << ": " << std::string(secret.status().message())
               << ". Hint: start the node, and run this command as its user, in its directory\n";
     return failed;
   }

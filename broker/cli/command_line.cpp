@@ -173,8 +173,8 @@ absl::StatusOr<node_command> command_line::find_node(bool warn) {
     if (key_file_.empty()) to.other_keys = configuration::readable_secrets(http);
     if (!to.other_keys.empty()) key = to.other_keys.front();
     // The node may still run with an earlier configuration.
-    const auto generated =
-        configuration::read_secret(configuration::generated_key_file(read->values));
+    const auto generated = configuration::read_secret(
+        configuration::find_generated_key_file(read->values, from_.file));
     if (generated.ok() && key_file_.empty()) to.other_keys.push_back(*generated);
     if (generated.ok() && http.keys().empty()) key = *generated;
   }

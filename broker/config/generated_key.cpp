@@ -6,12 +6,17 @@
 
 #include "base/crypto.hpp"
 #include "broker/config/http_keys.hpp"
+#include "broker/config/last_run.hpp"
 #include "broker/config/openness.hpp"
 #include "broker/guard/ban_writer.hpp"
 
 namespace dunlin::configuration {
 
 std::string generated_key_file(const config& c) { return c.node().data_dir() + "/admin.key"; }
+
+std::string find_generated_key_file(const config& c, const std::string& file) {
+  return data_dir_of_last_run(c, file) + "/admin.key";
+}
 
 void add_generated_key(loaded_config& c) {
   const auto& keys = c.values.http().keys();

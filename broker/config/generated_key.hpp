@@ -14,6 +14,8 @@
 namespace dunlin::configuration {
 
 std::string generated_key_file(const config& c);
+// The same for a command, whose working directory need not be the node's. `file` is that of `c`.
+std::string find_generated_key_file(const config& c, const std::string& file);
 
 // Appends the key, unless http.keys is [] or has an admin key, or the node is open (openness.hpp).
 void add_generated_key(loaded_config& c);

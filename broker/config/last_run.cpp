@@ -7,6 +7,7 @@
 #include <sstream>
 
 #include "base/log.hpp"
+#include "broker/config/generated_key.hpp"
 #include "broker/config/openness.hpp"
 #include "broker/guard/ban_writer.hpp"
 #include "storage/data_format.hpp"
@@ -71,25 +72,31 @@ void link_to(const fs::path& note, const std::vector<fs::path>& places) {
 }
 
 bool depends_on_working_directory(const loaded_config& c) {
-  return c.values.store().sessions() == proto::Store::DISK &&
+  return (c.values.store().sessions() == proto::Store::DISK || has_generated_key(c)) &&
          fs::path(c.values.node().data_dir()).is_relative();
 }
 
 // Where the last run of this file has left sessions under the same relative node.data_dir, if
 // there are none here. Otherwise empty.
 fs::path data_left_elsewhere(const loaded_config& c) {
-  if (c.file.empty() || !depends_on_working_directory(c)) return {};
-  const fs::path given = c.values.node().data_dir();
+  if (c.values.store().sessions() != proto::Store::DISK) return {};
+  const fs::path given = c.values.node().data_dir(), last = data_dir_of_last_run(c.values, c.file);
   std::error_code ec;
-  const fs::path note = fs::read_symlink(links_beside(config_of(c)).front(), ec);
-  const std::string ending = ("/" / given / "closed").lexically_normal();
-  const bool is_left = note.string().ends_with(ending) &&
-                       read(note).starts_with(config_of(c) + '\n') &&
-                       fs::exists(note.parent_path() / "sessions", ec);
-  return is_left && !fs::exists(given / "sessions", ec) ? note.parent_path() : fs::path();
+  return fs::exists(last / "sessions", ec) && !fs::exists(given / "sessions", ec) ? last : "";
 }
 
 }  // namespace
+
+std::string data_dir_of_last_run(const config& c, const std::string& file) {
+  const fs::path given = c.node().data_dir();
+  if (file.empty() || !given.is_relative()) return given;
+  std::error_code ec;
+  const fs::path note = fs::read_symlink(links_beside(whole(file)).front(), ec);
+  const std::string ending = ("/" / given / "closed").lexically_normal();
+  const bool is_its =
+      note.string().ends_with(ending) && read(note).starts_with(whole(file).string() + '\n');
+  return is_its ? note.parent_path() : given;
+}
 
 std::vector<std::string> objections_to_start(const loaded_config& c) {
   std::vector<std::string> out = objections(c);

@@ -19,6 +19,9 @@ std::vector<std::string> objections(const loaded_config& c);
 // The same, and whether the data was left in another working directory.
 std::vector<std::string> objections_to_start(const loaded_config& c);
 
+// node.data_dir, but a relative one as the last run of this configuration file has resolved it.
+std::string data_dir_of_last_run(const config& c, const std::string& file);
+
 // Writes the files `format` and `closed`. A link beside the configuration (or in the working
 // directory, if that place is not writable) leads to `closed`, so that the next start finds it even
 // if the configuration has lost node.data_dir, or the working directory is another.

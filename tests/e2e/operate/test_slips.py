@@ -69,3 +69,14 @@ def test_a_node_does_not_start_empty_in_another_working_directory(make_node, tmp
     for other in (elsewhere / "kept", "another"):
         assert run("check", "--set", f"node.data_dir={other}").returncode == 0
     assert stored(node.start(), "backend").take().payload == b"x"
+
+
+def test_a_command_finds_the_generated_key_from_another_directory(deploy, tmp_path):
+    node = deploy.single({"access": {"roles": [{"name": "default"}]}}, start=False)
+    node.config["node"]["data_dir"] = "./data"
+    node.config["http"].pop("keys", None)
+    node.start()
+    for words in (["api-key"], ["users", "add", "ann"]):
+        command = [node.binary, *words, "--config", node.config_path]
+        done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=60)
+        assert done.returncode == 0, done.stderr
