@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <map>
 
 #include "broker/access/password_hash.hpp"
 #include "broker/access/scram.hpp"
@@ -16,16 +17,16 @@ namespace {
 
 constexpr size_t text_bytes_max = 65'535;
 
-void check_user(const checker& k, int i) {
+// `first` is the first user of this name.
+void check_user(const checker& k, int i, int first) {
   const auto& u = k.config.access().users(i);
   const std::string path = "access.users." + std::to_string(i);
   if (u.name().empty() || u.name().size() > text_bytes_max)
     k.fault(path + ".name", "a user needs a name", "the user name that its client sends");
-  for (int j = 0; j < i; ++j)
-    if (!u.name().empty() && k.config.access().users(j).name() == u.name())
-      k.fault(path + ".name",
-              "the name \"" + u.name() + "\" is taken by access.users." + std::to_string(j),
-              "give each user its own name");
+  if (!u.name().empty() && first != i)
+    k.fault(path + ".name",
+            "the name \"" + u.name() + "\" is taken by access.users." + std::to_string(first),
+            "give each user its own name");
   const int given = !u.password().empty() + !u.scram().empty() + !u.hash().empty();
   if (given != 1)
     k.fault(path + (given == 0          ? ""
@@ -131,7 +132,9 @@ void warn_of_useless_listeners(const checker& k) {
 
 void check_access(const checker& k) {
   const auto& a = k.config.access();
-  for (int i = 0; i < a.users_size(); ++i) check_user(k, i);
+  std::map<std::string_view, int> first_of_name;
+  for (int i = 0; i < a.users_size(); ++i)
+    check_user(k, i, first_of_name.emplace(a.users(i).name(), i).first->second);
   count_slow_hashes(k);
   check_roles(k);
   check_product(k);

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 
 #include "broker/config/render.hpp"
 
@@ -108,19 +109,21 @@ class comparison {
     auto entry = [&](const Message& m, size_t i) -> const Message& {
       return m.GetReflection()->GetRepeatedMessage(m, &f, static_cast<int>(i));
     };
+    const std::set<std::string_view> old_set(old_names.begin(), old_names.end());
+    std::map<std::string_view, size_t> new_places;
+    for (size_t i = 0; i < new_names.size(); ++i) new_places.emplace(new_names[i], i);
     std::vector<std::string> kept_before, kept_now;
     for (size_t i = 0; i < old_names.size(); ++i) {
-      const auto it = std::find(new_names.begin(), new_names.end(), old_names[i]);
-      if (it == new_names.end()) {
+      const auto it = new_places.find(old_names[i]);
+      if (it == new_places.end()) {
         add(key + '.' + old_names[i], conf::render_message(entry(a, i)), "", r);
         continue;
       }
       kept_before.push_back(old_names[i]);
-      messages(entry(a, i), entry(b, static_cast<size_t>(it - new_names.begin())),
-               key + '.' + old_names[i], r);
+      messages(entry(a, i), entry(b, it->second), key + '.' + old_names[i], r);
     }
     for (size_t i = 0; i < new_names.size(); ++i)
-      if (std::find(old_names.begin(), old_names.end(), new_names[i]) == old_names.end())
+      if (!old_set.contains(new_names[i]))
         add(key + '.' + new_names[i], "", conf::render_message(entry(b, i)), r);
       else
         kept_now.push_back(new_names[i]);
