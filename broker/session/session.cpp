@@ -121,6 +121,10 @@ session::behavior_type session::handlers() {
           [](attach_connection& a) { running_->on(a); },
           [](const end_session& e) { running_->end(e.why); },
           [](const check_ban& c) {
+            // First, because another change may end the connection and keep the will.
+            if (c.rights && running_->connection() && running_->state_.has_will() &&
+                why_certificate_is_revoked(running_->client_))
+              drop_will(*running_);
             // Of a session that moves, the other node looks at them when the client connects.
             if (c.rights && !running_->is_transferring())
               apply_changed_rights(*running_, running_->client_, c.catalog);

@@ -105,6 +105,7 @@ std::string fault_of_grants(const Rights& all) {
 struct stored_user {
   User user = {};
   uint64_t version = 0;
+  double created_ms = user.created_ms();  // of the item that has the secret
 };
 
 verdict let_stored_user_in(stored_user u, const login& l) {
@@ -113,7 +114,9 @@ verdict let_stored_user_in(stored_user u, const login& l) {
   u.user.clear_secret();
   u.user.clear_hash();
   // A copy, because a cleared string keeps its memory and its bytes.
-  v.found = {.version = u.version, .entry = std::make_shared<const User>(u.user)};
+  v.found = {.version = u.version,
+             .created_ms = u.created_ms,
+             .entry = std::make_shared<const User>(u.user)};
   return v;
 }
 
@@ -144,6 +147,7 @@ verdict let_stored_device_in(const Item& item, const login& l, const store& item
   verdict v = let_device_in(std::move(entry), l);
   v.user = item.device().key();
   v.found.version = credential_version(item);
+  v.found.created_ms = item.device().created_ms();
   return v;
 }
 
@@ -172,7 +176,9 @@ absl::StatusOr<stored_user> find_user(const login& l, const store& items) {
     return stored_user{std::move(user), version};
   if (*by_id) version = version * 31 + credential_version(**by_id);
   const User client = by_id->value_or(Item()).user();
+  double created_ms = user.created_ms();
   if (!client.secret().empty() && client.name() == l.user_name) {
+    created_ms = client.created_ms();
     user.set_name(client.name());
     user.set_secret(client.secret());
     user.set_sign_mode(client.sign_mode());
@@ -180,7 +186,7 @@ absl::StatusOr<stored_user> find_user(const login& l, const store& items) {
     user.set_client_id(l.client_id);  // the secret is valid for no other
   }
   user.mutable_topics()->MergeFrom(client.topics());
-  return stored_user{std::move(user), version};
+  return stored_user{std::move(user), version, created_ms};
 }
 
 // The certificate has authenticated the user, so only its role is looked up. A custom identity does

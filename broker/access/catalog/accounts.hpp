@@ -42,6 +42,7 @@ struct evidence {
   std::string issuer = {};       // of the JWT
   uint64_t key_fingerprint = 0;  // of the key that has signed the JWT
   uint64_t version = 0;          // of the credential in the catalog; 0: none
+  double created_ms = 0;         // of that item: only a removal changes it
   // The permissions of a catalog user, without its credential, so that a reload reads no disk. For
   // an external user with access.external_grants: its grants, even if there are none. For a device:
   // its own role, and the permissions of its client ID as grants; null if it has neither.
@@ -62,6 +63,8 @@ struct verdict {
   bool in_catalog = false;      // the user, custom identity or device is an item of the catalog
   evidence found = {};
   bool ends_previous_secret = false;  // a device has used its new one (device_secrets.hpp)
+  // Of a refused past login: it still exists, with another password or role. So its will stays.
+  bool is_changed = false;
 };
 
 // The operator's own service (access.http).

@@ -236,10 +236,24 @@ void check_offline_will(session_base& s, bool in_catalog) {
     check_will(s, access::rights(v.role, {s.client_id(), record.user()}));
 }
 
-// `left` is what the user may still do, if that is known.
-void end_login(client_host& s, const client& c, const access::role_ptr& left, std::string_view why,
+// For a client that may log in again. Its will waits for it, if `role` allows that will.
+void await_return(client_host& s, const access::role_ptr& role, core::topic_user who) {
+  if (role && role->enforced()) {
+    if (!role->may_use_id(who)) who.client_id = {};
+    check_will(s, access::rights(role, who));
+  }
+  s.client_side().end_holding(false, false);
+  s.ownership().delay_will(s);
+}
+
+// `now.role` is what the user may still do, if that is known.
+void end_login(client_host& s, const client& c, const catalog::verdict& now, std::string_view why,
                revocation_scope scope = revocation_scope::ended_login) {
-  drop_will(s);
+  const access::role_ptr& left = now.role;
+  if (now.code == reason::success || now.is_changed)
+    await_return(s, left, c.checked_user());
+  else
+    drop_will(s);
   const bool has_lost =
       left && left->enforced() && !end_forbidden(s, left, c.checked_user(), scope).empty();
   s.disconnect(departure::by_server, reason::not_authorized, why);
@@ -259,19 +273,18 @@ revocation_scope scope_of_withdrawn_login(const session_base& s, bool in_catalog
 void apply_changed_rights(client_host& s, client& c, bool in_catalog) {
   if (!s.connection()) return check_offline_will(s, in_catalog);  // apply_rights() does the rest
   if (login* l = c.login(); l && !l->tokens_hold())
-    return end_login(s, c, nullptr, "its token is not valid");
+    return end_login(s, c, {reason::not_authorized}, "its token is not valid");
   const catalog::LoginRecord record = record_of_connection(c);
   const bool is_external = record.login() == catalog::LoginRecord::EXTERNAL;
   // A reload may have enabled the key. Before the grants are read, so that no change is missed.
   if (is_external && s.node().in_force().external_grants) c.login()->follow_user();
   const catalog::verdict now = check_connection(c, record, in_catalog);
   if (now.code != reason::success && in_catalog && now.in_catalog)  // changed, but not removed
-    return end_login(s, c, now.role, now.why, revocation_scope::all_subscriptions);
+    return end_login(s, c, now, now.why, revocation_scope::all_subscriptions);
   if (now.code != reason::success)
-    return end_login(s, c, now.role, now.why, scope_of_withdrawn_login(s, in_catalog));
+    return end_login(s, c, now, now.why, scope_of_withdrawn_login(s, in_catalog));
   if (c.login() && c.login()->has_former_password())
-    return end_login(s, c, now.role, "its password was replaced",
-                     scope_of_withdrawn_login(s, false));
+    return end_login(s, c, now, "its password was replaced", scope_of_withdrawn_login(s, false));
   const core::topic_user who = c.checked_user();
   const access::role_ptr before = c.login() ? c.login()->role() : nullptr;
   c.set_role(now.role);
@@ -280,7 +293,7 @@ void apply_changed_rights(client_host& s, client& c, bool in_catalog) {
   if (!find_due_filters(s, now.role, who).empty()) ask_to_subscribe_again(s);
   if (!now.role || !now.role->enforced()) return;
   if (before && before->may_use_id(who) && !now.role->may_use_id(who))
-    return end_login(s, c, now.role, "its role no longer allows its client ID",
+    return end_login(s, c, now, "its role no longer allows its client ID",
                      scope_of_withdrawn_login(s, in_catalog));
   check_will(s, access::rights(now.role, who));
   login& l = *c.login();
@@ -290,6 +303,7 @@ void apply_changed_rights(client_host& s, client& c, bool in_catalog) {
   const std::string lost =
       end_forbidden(s, now.role, who, scope_of_lost_permission(s, *now.role, in_catalog));
   if (lost.empty()) return;
+  await_return(s, nullptr, who);
   s.disconnect(departure::by_server, reason::not_authorized,
                "it may not subscribe to " + lost + " any more");
   purge_queue(s);

@@ -40,6 +40,13 @@ catalog::verdict withdrawn(std::string why) {
   return {mqtt::reason::not_authorized, std::move(why)};
 }
 
+catalog::verdict changed(std::string why, access::role_ptr role) {
+  return {.code = mqtt::reason::not_authorized,
+          .why = std::move(why),
+          .role = std::move(role),
+          .is_changed = true};
+}
+
 catalog::verdict without_permissions(std::string why) {
   static const auto nothing = std::make_shared<const access::role>(access::role_lines{});
   return {.code = mqtt::reason::not_authorized, .why = std::move(why), .role = nothing};
@@ -168,7 +175,7 @@ class login_checker {
     const bool was_enforced =
         held_->role && held_->role->enforced() && !held_->role->tolerates_any_id();
     if (s_.roles && s_.roles->enforced() && !was_enforced)
-      return withdrawn("roles are enforced now, so it has to log in again");
+      return changed("roles are enforced now, so it has to log in again", nullptr);
     if (!held_->role || !held_->role->is_extended()) return {.role = held_->role};
     return {.role = std::make_shared<const access::role>(held_->role->without_extension())};
   }
@@ -203,8 +210,14 @@ class login_checker {
   }
 
   catalog::verdict product_key() const {
-    if (!s_.product || s_.product->fingerprint_of(r_.user()) != r_.key_fingerprint())
-      return withdrawn("its key was removed or has another secret");
+    if (!s_.product || s_.product->fingerprint_of(r_.user()) != r_.key_fingerprint()) {
+      // Another secret is a new password for a signature, but it revokes the tokens.
+      const bool has_tokens = r_.with_tokens() || (held_ && held_->tokens);
+      const char* why = "its key was removed or has another secret";
+      return s_.product && s_.product->has(r_.user()) && !has_tokens
+                 ? changed(why, s_.product->role())
+                 : withdrawn(why);
+    }
     if (held_ && held_->tokens) return {.role = s_.product->confine(*held_->tokens->role())};
     if (!r_.with_tokens()) return product_role();
     access::tokens valid;
@@ -248,6 +261,9 @@ class login_checker {
     if (r_.is_complete() && v.found.version != r_.credential_version()) {
       v.code = mqtt::reason::not_authorized;
       v.why = is_device ? "its device credential was replaced" : "its user was changed or removed";
+      // A certificate without a user has got one, and with it a role.
+      v.is_changed = r_.login() == LoginRecord::CERTIFICATE ||
+                     (r_.user_created_ms() != 0 && r_.user_created_ms() == v.found.created_ms);
     }
     return v;
   }
@@ -298,6 +314,7 @@ LoginRecord record_login(const node_context& n, const identity& who,
   a.set_process(id_of_this_process());
   a.set_changes_seen(r.changes_seen);
   a.set_credential_version(who.found.version);
+  a.set_user_created_ms(who.found.created_ms);
   a.set_by_certificate(who.found.by_certificate);
   a.set_needs_certificate(who.needs_certificate);
   a.set_by_jwt(who.found.by_jwt);
@@ -334,7 +351,9 @@ bool parse_record(const core::shared_text& text, LoginRecord& into) {
 
 catalog::verdict check_login(const node_context& n, std::string_view client_id,
                              const LoginRecord& r, const held_login* held) {
-  return login_checker(n, client_id, r, held).run();
+  catalog::verdict v = login_checker(n, client_id, r, held).run();
+  if (!held && v.is_changed) v.code = mqtt::reason::success;
+  return v;
 }
 
 catalog::verdict check_author(const node_context& n, std::string_view client_id,

@@ -43,6 +43,7 @@ struct held_login {
 // A refusal has a role if the user was replaced, or it or its role was removed: what the name may
 // still do. Makes one or two point lookups in the catalog if that may have changed for this login.
 // For an external user, `found.entry` replaces that of `held`, even if it is null.
+// Without `held`, which is for a will, another password or role is no refusal.
 catalog::verdict check_login(const node_context& n, std::string_view client_id,
                              const catalog::LoginRecord& r, const held_login* held);
 // The same for the author of a delayed message, whose credential and login method do not matter.

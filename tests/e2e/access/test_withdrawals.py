@@ -145,7 +145,7 @@ def test_only_a_password_with_three_parts_is_a_token(make_node, tmp_path):
     assert connack(node, "ann", user="ann", password=Signer("k").token()) == 0x86
 
 
-def test_a_waiting_will_goes_with_its_credential(deploy, tmp_path):
+def test_a_waiting_will_goes_with_its_user_or_permission(deploy, tmp_path):
     ca = Authority(tmp_path)
     node = deploy.single(copy.deepcopy(CONFIG), start=False)
     node.add_tls(
@@ -175,7 +175,7 @@ def test_a_waiting_will_goes_with_its_credential(deploy, tmp_path):
     assert connect(node, ca, pair, "lamp")[1] == 0
     for name in names:
         user(node, name).disconnect()
-    assert back.take().topic == "home/granted/w"
+    assert {back.take().topic for _ in range(2)} == {"home/replaced/w", "home/granted/w"}
     back.expect_nothing()
 
 

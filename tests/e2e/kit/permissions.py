@@ -66,6 +66,11 @@ def signature_login(client_id):
     return {"user": f"Signature|{KEY}|i", "password": signature.decode()}
 
 
+def device_login(client_id, key, secret):
+    signature = base64.b64encode(hmac.digest(secret.encode(), client_id.encode(), "sha1"))
+    return {"user": f"DeviceCredential|{key}|i", "password": signature.decode()}
+
+
 def with_token(node, client_id, text, **more):
     return Wire.open(node.port, client_id, 5, **token_login(text), **more)
 
