@@ -162,6 +162,9 @@ struct subscribed {
 
 // -- sessions -----------------------------------------------------------------
 
+// How a login resumes the session of another user (session/connect/foreign_session.hpp).
+enum class handover : uint8_t { none, without_p2p, complete };
+
 // A CONNECT that was admitted. It owns what it needs of the packet.
 struct connect_request {
   mqtt::version ver = mqtt::version::v311;
@@ -179,6 +182,8 @@ struct connect_request {
   uint64_t password_version = 0;  // user_table::version_of(); 0: it used no such password
   // Its role lets it use the client IDs of others (session/connect/foreign_session.hpp).
   bool may_be_foreign = false;
+  handover possible_handover = handover::none;  // for this kind of login
+  bool is_handed_over = false;   // the database has given it the session of another user
   std::string replaceable_user;  // another user, whose session it may take nevertheless
   listener_ptr listener;
   bool clean_start = true;

@@ -10,6 +10,7 @@
 #include "broker/mqtt/properties.hpp"
 #include "broker/mqtt/topic.hpp"
 #include "broker/operate/history/observer.hpp"
+#include "broker/session/connect/foreign_session.hpp"
 #include "broker/session/topic_rules.hpp"
 
 namespace dunlin {
@@ -226,7 +227,8 @@ bool command_link::check_receiver() {
   if (withhold_if_denied()) return false;
   const client& c = session_.client_side();
   const access::role_ptr role = c.login() ? c.login()->role() : nullptr;
-  const bool is_for_another_user = !user_.empty() && user_ != session_.user().user_name;
+  const bool is_for_another_user =
+      !user_.empty() && user_ != session_.user().user_name && !succeeds_user(c, user_);
   const bool is_forbidden =
       role && role->enforced() &&
       (is_for_another_user ||

@@ -2,7 +2,9 @@
 #include "broker/access/catalog/certificates.hpp"
 
 #include <algorithm>
+#include <string>
 #include <utility>
+#include <vector>
 
 #include "base/invariant.hpp"
 #include "base/log.hpp"
@@ -10,6 +12,7 @@
 #include "broker/operate/history/observer.hpp"
 #include "broker/session/command_link.hpp"
 #include "broker/session/connect/changed_rights.hpp"
+#include "broker/session/connect/foreign_session.hpp"
 #include "broker/session/connect/handshake.hpp"
 #include "broker/session/observe/events.hpp"
 #include "broker/session/observe/presence.hpp"
@@ -48,10 +51,20 @@ void leave_if_banned(client_host& s, const client& c) {
   if (ban) s.disconnect(departure::by_server, reason::administrative_action, ban->why);
 }
 
-// Roles may let several users have the same client ID. None of them gets what waits for another.
+// Roles may let several users have the same client ID.
 bool belongs_to_another(const session_base& s, const connect_request& r) {
   const std::string_view user = s.user().user_name;
   return r.role && r.role->enforced() && !user.empty() && user != r.user_name;
+}
+
+// None of them gets what waits for another, unless the login was only rotated.
+bool ends_with_its_user(session_base& s, const connect_request& r) {
+  if (!belongs_to_another(s, r)) return false;
+  if (s.state().expiry_s() == 0) return true;  // also when begin() has discarded it already
+  std::vector<std::string> filters;
+  for (const auto& [filter, subscription] : s.state().subscriptions())
+    filters.emplace_back(filter.view());
+  return !may_resume_session(s.node(), r, s.user().user_name, filters);
 }
 
 // The client came back on another reactor than the session's: its connection moves to `home`, and
@@ -245,7 +258,7 @@ void session::begin(attach_connection& a) {
   if (phase_ == phase::forgotten) return a.connection->close();  // it has ended or moved meanwhile
 
   const bool former_ends =
-      r.clean_start || belongs_to_another(*this, r) || phase_ == phase::closing;
+      r.clean_start || ends_with_its_user(*this, r) || phase_ == phase::closing;
   // A new session that stands in for one on an unreachable node keeps what it has received.
   const bool discards = a.existed ? former_ends : !a.has_another;
   if (discards && a.existed && state_.expiry_s() > 0) {
@@ -277,6 +290,9 @@ void session::begin(attach_connection& a) {
 bool session::prepare_state(const attach_connection& a, bool former_ends, bool discards) {
   const connect_request& r = *a.request;
   if (!discards) apply_rights(*this, r);  // first, because it can put the client out of step
+  if (!discards && r.possible_handover == handover::without_p2p &&
+      (r.is_handed_over || belongs_to_another(*this, r)))
+    drop_personal_messages(*this);
   const bool present = a.existed && !discards && !connects_.out_of_step();
   const bool will_is_due =
       state_.has_will() && (former_ends || state_.will_due_ms() <= home().now_ms());

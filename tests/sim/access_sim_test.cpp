@@ -153,9 +153,10 @@ TEST_F(AccessSim, AClientIdThatTheNodeMadeCanBeUsedAgain) {
 
 TEST_F(AccessSim, AnotherUserWithTheSameClientIdBeginsAnew) {
   begin({});
-  roles({{"#"}}, true, /*any_client_id=*/true);
+  roles({{"t"}, {"own/%u"}}, true, /*any_client_id=*/true);
   client &c = ready("shared", as("u1", persistent())), &p = ready("p", as("u2"));
   subscribe(c, "t");
+  subscribe(c, "own/u1");  // without it, the other user would resume the session
   c.lose();
   world_->run();
   p.publish("t", "for u1", 1);

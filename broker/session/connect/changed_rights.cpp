@@ -324,6 +324,17 @@ void apply_rights(client_host& s, const connect_request& r) {
   if (s.connects().out_of_step()) drop_unwanted(s);
 }
 
+void drop_personal_messages(client_host& s) {
+  const auto is_wanted =
+      with_purge_log(s.client_id(), [is_subscribed = wanted_topics(s)](std::string_view topic) {
+        return node_context::p2p_target(topic).empty() && is_subscribed(topic);
+      });
+  // A storage that purges later has to filter until then.
+  if (s.status().is_stored() && s.storage().purge(s, is_wanted))
+    s.storage().keep_only(s, is_wanted);
+  drop_from_memory(s, is_wanted);
+}
+
 void begin_withholding(client_host& s, const client& c) {
   login* l = c.login();
   for (const auto& placeholder :

@@ -124,6 +124,7 @@ std::string admit(const node_context& n, identity who,
     if (!who.is_checked) r.user_name.clear();  // anybody could give the name of another user
     if (r.assigned_id && r.role) r.client_id = r.role->make_id(std::move(r.client_id), user);
     r.may_be_foreign = may_be_foreign(s, r, who.in_catalog && !who.found.entry);
+    if (!r.clean_start) r.possible_handover = possible_handover(method_of_login(s, who), r);
     return why;
   }
   if (!why.empty()) log_tolerated_connect({r.client_id, user}, name, why);

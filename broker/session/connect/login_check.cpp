@@ -24,23 +24,11 @@ uint64_t id_of_this_process() {
   return id;
 }
 
-LoginRecord::Login method_of_login(const settings& s, const identity& who) {
-  if (who.by_product_ca) return LoginRecord::PRODUCT_CERTIFICATE;
-  if (!who.is_checked) return LoginRecord::ANONYMOUS;
-  if (who.role && who.role->ends_connection())
-    return who.in_catalog ? LoginRecord::DEVICE_CREDENTIAL : LoginRecord::PRODUCT_KEY;
-  if (who.in_catalog) return LoginRecord::CATALOG_USER;
-  if (who.with) return LoginRecord::EXTERNAL;
-  return who.found.by_certificate && !(s.users && s.users->has(who.user_name))
-             ? LoginRecord::CERTIFICATE
-             : LoginRecord::CONFIGURED_USER;
-}
-
 catalog::verdict withdrawn(std::string why) {
   return {mqtt::reason::not_authorized, std::move(why)};
 }
 
-catalog::verdict changed(std::string why, access::role_ptr role) {
+catalog::verdict changed_login(std::string why, access::role_ptr role) {
   return {.code = mqtt::reason::not_authorized,
           .why = std::move(why),
           .role = std::move(role),
@@ -175,7 +163,7 @@ class login_checker {
     const bool was_enforced =
         held_->role && held_->role->enforced() && !held_->role->tolerates_any_id();
     if (s_.roles && s_.roles->enforced() && !was_enforced)
-      return changed("roles are enforced now, so it has to log in again", nullptr);
+      return changed_login("roles are enforced now, so it has to log in again", nullptr);
     if (!held_->role || !held_->role->is_extended()) return {.role = held_->role};
     return {.role = std::make_shared<const access::role>(held_->role->without_extension())};
   }
@@ -215,7 +203,7 @@ class login_checker {
       const bool has_tokens = r_.with_tokens() || (held_ && held_->tokens);
       const char* why = "its key was removed or has another secret";
       return s_.product && s_.product->has(r_.user()) && !has_tokens
-                 ? changed(why, s_.product->role())
+                 ? changed_login(why, s_.product->role())
                  : withdrawn(why);
     }
     if (held_ && held_->tokens) return {.role = s_.product->confine(*held_->tokens->role())};
@@ -296,6 +284,18 @@ class login_checker {
 };
 
 }  // namespace
+
+LoginRecord::Login method_of_login(const settings& s, const identity& who) {
+  if (who.by_product_ca) return LoginRecord::PRODUCT_CERTIFICATE;
+  if (!who.is_checked) return LoginRecord::ANONYMOUS;
+  if (who.role && who.role->ends_connection())
+    return who.in_catalog ? LoginRecord::DEVICE_CREDENTIAL : LoginRecord::PRODUCT_KEY;
+  if (who.in_catalog) return LoginRecord::CATALOG_USER;
+  if (who.with) return LoginRecord::EXTERNAL;
+  return who.found.by_certificate && !(s.users && s.users->has(who.user_name))
+             ? LoginRecord::CERTIFICATE
+             : LoginRecord::CONFIGURED_USER;
+}
 
 LoginRecord record_login(const node_context& n, const identity& who,
                          const std::optional<net::peer_certificate>& certificate,

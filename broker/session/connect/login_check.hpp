@@ -21,6 +21,7 @@ inline constexpr const char* certificate_has_external_name =
 
 class client;
 
+catalog::LoginRecord::Login method_of_login(const settings& s, const identity& who);
 catalog::LoginRecord record_login(const node_context& n, const identity& who,
                                   const std::optional<net::peer_certificate>& certificate,
                                   const connect_request& r);

@@ -90,9 +90,10 @@ def test_a_file_that_lacks_the_roles_does_not_open_the_node(make_node):
 
 
 @pytest.mark.parametrize("sessions", ["memory", "disk"])
-def test_another_user_with_the_same_client_id_gets_nothing(make_node, sessions):
+def test_the_session_of_a_removed_user_passes_to_nobody(make_node, sessions):
     node = make_node({"access": access("#"), "store": {"sessions": sessions}})
     leave_waiting(node, "x")
+    assert reload(node, access("#", users=["u2"])).returncode == 0
     if sessions == "disk":
         node.kill9()
         node.start()
@@ -124,9 +125,9 @@ def test_rights_and_users_follow_a_session_to_another_node(deploy):
     )
     leave_waiting(n1, "x")
     leave_waiting(n1, "y")
-    other, present = connect(n2, "x", "u2")
-    assert not present
-    other.expect_nothing()
+    other, present = connect(n2, "x", "u2")  # of the same role
+    assert present
+    assert {other.take().payload for _ in range(2)} == {b"secret", b"mine"}
     for node in (n1, n2):
         assert reload(node, access("keep")).returncode == 0
     expect_only_mine(n2, "y")

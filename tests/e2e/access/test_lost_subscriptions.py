@@ -198,7 +198,7 @@ def test_nothing_is_kept_for_another_user_or_a_clean_session(deploy, user, expir
     burst(p, numbered("room", 5))
     lose_login(node, c, permissions("#", users=["u2"]))
     p.publish_acked("room", "private")
-    permit(node, permissions("#", users=["u1", "u2"]))
+    permit(node, permissions("#", users=[user]))
     c = phone(node, user=user)
     assert not c.connack.session_present
     c.subscribe("room", 1)

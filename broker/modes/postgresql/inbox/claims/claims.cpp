@@ -1,5 +1,7 @@
 #include "broker/modes/postgresql/inbox/claims/claims.hpp"
 
+#include <absl/strings/str_split.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -24,6 +26,7 @@ constexpr uint64_t impatient_after_ms = 1000;
 
 claim_request to_request(const key& id, const pending_connect& c, int64_t known_claim) {
   const connect_request& r = *c.what.request;
+  const bool may_resume = r.possible_handover != handover::none;
   return {.id = id,
           .client_id = r.client_id,
           .user_name = r.user_name,
@@ -34,8 +37,24 @@ claim_request to_request(const key& id, const pending_connect& c, int64_t known_
           .presence = c.presence,
           .will_delay_s = r.last_will ? r.last_will->delay_s : 0,
           .known_claim = known_claim,
-          .reports_foreign = r.may_be_foreign && !c.ends_session,
-          .replaceable_user = r.replaceable_user};
+          .reports_foreign = (r.may_be_foreign || may_resume) && !c.ends_session,
+          .replaceable_user = may_resume && !c.has_seen_foreign ? "" : r.replaceable_user,
+          .resumed_filters = c.resumed_filters,
+          .drops_p2p = r.possible_handover == handover::without_p2p};
+}
+
+// Decides whether the next claim resumes or replaces the session. False: the CONNECT is refused.
+bool accept_foreign(const node_context& node, pending_connect& c, const claim_result& found) {
+  connect_request& r = *c.what.request;
+  if (r.may_be_foreign && found.user_name != r.replaceable_user &&
+      has_another_role(node, r, found.user_name))
+    return false;
+  const std::vector<std::string> filters = absl::StrSplit(found.filters, '\0', absl::SkipEmpty());
+  r.replaceable_user = found.user_name;
+  r.is_handed_over = may_resume_session(node, r, found.user_name, filters);
+  c.has_seen_foreign = true;
+  c.resumed_filters = r.is_handed_over ? found.filters : "";
+  return true;
 }
 
 void drop_abandoned(pending_connect& c) {
@@ -205,11 +224,10 @@ void claims::claimed(const claim_result& r) {
   }
   if (r.outcome == claim_outcome::foreign) {
     const auto c = std::exchange(e.admitted, nullptr);
-    c->what.request->replaceable_user = r.user_name;
-    if (has_another_role(co_.node(), *c->what.request, r.user_name))
-      refuse_foreign(co_.node(), std::move(c->what));
-    else
+    if (accept_foreign(co_.node(), *c, r))
       requeue(e, c);
+    else
+      refuse_foreign(co_.node(), std::move(c->what));
     return advance(id);
   }
   if (r.outcome == claim_outcome::busy || r.outcome == claim_outcome::outdated ||

@@ -33,6 +33,8 @@ struct pending_connect {
   uint64_t since_ms = 0;
   bool ends_session = false;  // an operator's request, or a CONNECT that has replaced one
   std::vector<std::function<void()>> when_ended = {};  // of those requests
+  bool has_seen_foreign = false;                       // the database has reported such a session
+  std::string resumed_filters = {};                    // as in claim_request
 };
 
 class claims {

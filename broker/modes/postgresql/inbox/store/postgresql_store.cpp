@@ -169,7 +169,9 @@ void postgresql_store::claim(std::vector<claim_request> all,
                named("known_claims", column<int64_t>(all, &request::known_claim)),
                named("client_hashes", column<int64_t>(all, hash_of)),
                named("reports_foreign", column<bool>(all, &request::reports_foreign)),
-               named("replaceable_users", column<bytea>(all, &request::replaceable_user)));
+               named("replaceable_users", column<bytea>(all, &request::replaceable_user)),
+               named("resumed_filters", column<bytea, true>(all, &request::resumed_filters)),
+               named("drops_p2p", column<bool>(all, &request::drops_p2p)));
   std::vector<key> ids;
   ids.reserve(all.size());
   for (const request& r : all) ids.push_back(r.id);
@@ -182,7 +184,9 @@ void postgresql_store::claim(std::vector<claim_request> all,
       else
         results.push_back(
             {static_cast<claim_outcome>(in.int32()), in.int32(), {id, in.int64(), in.int64()}});
-      if (results.back().outcome == claim_outcome::foreign) results.back().user_name = in.text();
+      if (results.back().outcome != claim_outcome::foreign) continue;
+      results.back().user_name = in.text();
+      results.back().filters = in.text();
     }
     return results;
   };

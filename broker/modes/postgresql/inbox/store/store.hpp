@@ -64,6 +64,9 @@ struct claim_request {
   // Unless it is empty, the session of another user than this one is reported as `foreign`.
   bool reports_foreign = false;
   std::string replaceable_user = {};
+  // That user's session is resumed if it still has these claim_result::filters. Empty: it is not.
+  std::string resumed_filters = {};
+  bool drops_p2p = false;  // such a session keeps only the messages of its subscriptions
 };
 enum class claim_outcome : uint8_t {
   created,
@@ -79,7 +82,8 @@ struct claim_result {
   claim_outcome outcome = claim_outcome::created;
   int32_t owner = 0;
   grant granted = {};
-  std::string user_name = {};  // of a foreign session
+  // Of a foreign session. The filters are a zero byte, and then each filter with another one.
+  std::string user_name = {}, filters = {};
 };
 
 enum session_flags : int32_t {

@@ -98,20 +98,29 @@ BEGIN
     AND (s.messages > 0 OR EXISTS (SELECT FROM subscription WHERE queue = s.queue));
 END $$;
 
+-- As claim_result::filters in broker/modes/postgresql/inbox/store/store.hpp.
+CREATE FUNCTION packed_filters(s session) RETURNS bytea LANGUAGE plpgsql AS $$
+DECLARE zero constant bytea := decode('00', 'hex');
+BEGIN
+  RETURN zero || coalesce((SELECT string_agg(filter || zero, '' ORDER BY filter)
+                           FROM subscription WHERE queue = s.queue), '');
+END $$;
+
 -- For each session: outcome (claim_outcome in broker/modes/postgresql/inbox/store/store.hpp), owner, queue and claim.
--- After `foreign` follows the user name, with its length.
+-- After `foreign` follow the user name and the filters, each with its length.
 -- The sessions that it has not reached in time have no result, or the outcome `deferred`.
 CREATE FUNCTION claim(n int, ids uuid[], client_ids bytea[], users bytea[], clean bool[],
                       same_user_only bool[], expiries bigint[], wills bytea[], will_delays bigint[],
                       presences bytea[], known_claims bigint[], client_hashes bigint[],
-                      reports_foreign bool[] DEFAULT '{}', replaceable_users bytea[] DEFAULT '{}')
+                      reports_foreign bool[] DEFAULT '{}', replaceable_users bytea[] DEFAULT '{}',
+                      resumed_filters bytea[] DEFAULT '{}', drops_p2p bool[] DEFAULT '{}')
 RETURNS bytea
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off
 SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
   gone int[] := ARRAY(SELECT id FROM node WHERE expelled OR fenced);
   c record; s session; number bigint; keeps bool; outcome int; cancelled bytea; begun bool;
-  results bytea[] := '{}'; began timestamptz;
+  results bytea[] := '{}'; began timestamptz; filters bytea; is_handed_over bool; purged session;
 BEGIN
   PERFORM lock_with_groups(ids);
   began := clock_timestamp();
@@ -146,10 +155,15 @@ BEGIN
     IF outcome IS NULL AND (s.expires <= now() OR s.will IS NOT NULL AND s.will_due <= now()) THEN
       s := extend_deadlines(s);
     END IF;
+    filters := NULL;
+    IF outcome IS NULL AND reports_foreign[c.at] AND s.user_name <> ALL(ARRAY['', c.user_name]) THEN
+      filters := packed_filters(s);
+    END IF;
+    is_handed_over := coalesce(s.user_name = replaceable_users[c.at] AND filters = resumed_filters[c.at], false);
     IF outcome IS NULL AND s.claim > c.known_claim THEN
       outcome := outcome_outdated();
-    ELSIF outcome IS NULL AND reports_foreign[c.at]
-        AND s.user_name <> ALL(ARRAY['', c.user_name, replaceable_users[c.at]])
+    ELSIF filters IS NOT NULL
+        AND (s.user_name IS DISTINCT FROM replaceable_users[c.at] OR filters <> resumed_filters[c.at])
         AND is_in_use(s, gone) THEN
       outcome := outcome_foreign();
     ELSIF outcome IS NULL AND s.node IS NOT NULL AND s.node <> ALL(gone) THEN
@@ -162,6 +176,14 @@ BEGIN
         outcome := outcome_failed();  -- its release has failed, and so has abandon() until now
       END IF;
     ELSIF outcome IS NULL THEN
+      -- The new owner filters the inbox too, but a later one would not know that it has to.
+      IF is_handed_over AND drops_p2p[c.at] AND s.next > s.acked THEN
+        purged := purge_inbox(s, drops_p2p => true);
+        UPDATE session SET acked = purged.acked, sent = purged.sent, messages = purged.messages,
+            bytes = purged.bytes WHERE id = s.id;
+        EXIT WHEN is_out_of_time() AND (c.at > 1 OR purged.messages < s.messages);
+        s := purged;
+      END IF;
       cancelled := s.will;
       -- A will that is in some inboxes cannot be cancelled: its publication is completed first.
       begun := false;
@@ -173,7 +195,7 @@ BEGIN
       IF s.node IS NOT NULL THEN s := orphaned(s); END IF;
       IF has_withheld(s) THEN s := return_withheld(s); END IF;
       keeps := s.stored AND NOT c.clean AND s.expires > now()
-        AND NOT (c.same_user_only AND s.user_name <> '' AND s.user_name <> c.user_name);
+        AND (is_handed_over OR NOT (c.same_user_only AND s.user_name <> '' AND s.user_name <> c.user_name));
       IF begun OR (s.will IS NOT NULL AND s.flags & flag_will_is_soft() = 0
           AND (NOT keeps OR s.will_due <= now())) THEN
         outcome := outcome_will_first();
@@ -199,7 +221,9 @@ BEGIN
     END IF;
     results[c.at] := int4send(outcome) || int4send(coalesce(s.node, 0)) || int8send(s.queue)
       || int8send(number)
-      || CASE WHEN outcome = outcome_foreign() THEN int4send(length(s.user_name)) || s.user_name ELSE '' END;
+      || CASE WHEN outcome = outcome_foreign()
+              THEN int4send(length(s.user_name)) || s.user_name || int4send(length(filters)) || filters
+              ELSE '' END;
   END LOOP;
   RETURN (SELECT string_agg(coalesce(r, int4send(outcome_deferred()) || int4send(0) || int8send(0)
                                         || int8send(0)), '') FROM unnest(results) r);
@@ -478,6 +502,7 @@ COMMENT ON FUNCTION orphaned IS 'inherits';
 COMMENT ON FUNCTION park IS 'inherits';
 COMMENT ON FUNCTION batch_must_end IS 'inherits';
 COMMENT ON FUNCTION is_in_use IS 'inherits';
+COMMENT ON FUNCTION packed_filters IS 'inherits';
 COMMENT ON FUNCTION free_finished IS 'inherits';
 COMMENT ON FUNCTION is_out_of_time IS 'inherits';
 COMMENT ON FUNCTION drop_chunks IS 'inherits';
