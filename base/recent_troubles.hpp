@@ -3,6 +3,7 @@
 //   note_trouble({"access", "messages of role lamp were denied", "add a rule"});
 #pragma once
 
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -16,5 +17,9 @@ struct recent_trouble {
 // Keeps at most 20 for each subject.
 void note_trouble(recent_trouble t);
 std::vector<recent_trouble> recent_troubles();
+
+// For a state: it is reported as long as the result lives.
+std::shared_ptr<const void> hold_trouble(recent_trouble t);
+std::vector<recent_trouble> held_troubles();  // the first 20
 
 }  // namespace dunlin

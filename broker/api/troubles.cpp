@@ -275,6 +275,8 @@ void add_recent_troubles(Troubles& to) {
               "of client " + d.client_id + " to " + d.topic),
         "if that is a mistake, correct access.roles and reload; MQTT 3.x clients do not notice a "
         "denial, unless their role has denied: disconnect");
+  for (const recent_trouble& t : held_troubles())
+    add(to, clean(t.subject), clean(t.what), clean(t.hint));
 }
 
 void add_amqp_dead_letters(Troubles& to) {

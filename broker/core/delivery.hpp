@@ -33,6 +33,7 @@ struct delivery {
   bool stored : 1 = false;  // the node's store has it until it is `finished`
   bool observed : 1 = false;  // see outgoing::observe()
   bool is_copy : 1 = false;   // of a retained message, from a shard to a new subscription
+  bool of_group : 1 = false;  // an inbox has cleared `share`
   uint32_t share = 0;         // the shared subscription that it matched (share_of); 0: none
 };
 

@@ -50,7 +50,7 @@ void drop_delivery(delivery& d, uint64_t tally::*why, tally& t) {
 }
 
 bool is_denied(const outgoing_extras* e, const delivery& d) {
-  return e && e->gate && !e->gate->may_receive(*d.msg);
+  return e && e->gate && !e->gate->may_receive(d);
 }
 
 // The counter of a message that outgoing::write() has rejected.
@@ -233,6 +233,27 @@ void outgoing::set_gate(const delivery_gate* gate) {
   if (!extras_) extras_ = std::make_unique<outgoing_extras>();
   extras_->gate = gate;
   plain_ = false;
+}
+
+void outgoing::refuse_unsent(const std::function<bool(const delivery&)>& f, tally& t) {
+  for (size_t i = transmitted_; i < flight_.size(); ++i) {
+    flight_entry& e = flight_[i];
+    if (e.at != stage::published || !f(e.d)) continue;
+    flight_bytes_ -= static_cast<uint32_t>(e.d.msg->footprint());
+    drop_delivery(e.d, &tally::refused, t);
+    e = {{}, stage::done};
+  }
+  pop_done();
+  for (size_t left = queue_.size(); left > 0; --left) {
+    delivery d = std::move(queue_.front());
+    queue_.pop_front();
+    if (!f(d)) {
+      queue_.push_back(std::move(d));
+      continue;
+    }
+    queue_bytes_ -= d.msg->footprint();
+    drop_delivery(d, &tally::refused, t);
+  }
 }
 
 inline void outgoing::send_qos0(const delivery& d, uint64_t now_ms, std::string& out, tally& t) {

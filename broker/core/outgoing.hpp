@@ -15,6 +15,7 @@
 #include <absl/container/btree_set.h>
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -78,7 +79,7 @@ struct client_limits {  // what the client can take
 // Says whether the client is permitted to get a message.
 class delivery_gate {
  public:
-  virtual bool may_receive(const mqtt::message& m) const = 0;
+  virtual bool may_receive(const delivery& d) const = 0;
   virtual void note_drop(const delivery& denied) const = 0;
 
  protected:
@@ -121,6 +122,8 @@ class outgoing {
   }
   // Until the connection ends, messages that the gate denies are counted as refused and not sent.
   void set_gate(const delivery_gate* gate);  // null: none
+  // Counts those as refused, of all that this connection has not sent, for which f returns true.
+  void refuse_unsent(const std::function<bool(const delivery&)>& f, tally& t);
   const client_limits& client() const { return client_; }
 
   // Takes a message for this client. `out` is null while the client is offline. `room` is false

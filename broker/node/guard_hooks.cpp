@@ -5,8 +5,8 @@
 namespace dunlin {
 
 void start_guard(node_context& d) {
-  d.allows_delayed = [&d](const core::publisher& from, const mqtt::message& m) {
-    return author_may_publish(d, from, m);
+  d.check_delayed = [&d](const core::delayed::entry& e, uint64_t now_ms) {
+    return check_delayed_author(d, e.publisher, *e.msg, e.check_at(now_ms));
   };
   for (auto* r : d.reactors)
     d.watches.push_back(std::make_unique<reactor_watch>(*r, d.guard, d.watches));
@@ -22,6 +22,7 @@ void start_guard(node_context& d) {
 
 void check_rights(node_context& d) {
   d.login_changes.note_all();
+  ++d.rights_version;
   for (const auto& r : d.registries) caf::anon_send(r, check_bans{.what = {.rights = true}});
 }
 

@@ -11,6 +11,7 @@ namespace {
 
 constexpr size_t due_per_turn = 256;
 constexpr uint64_t pause_ms = 100;
+constexpr uint64_t reload_poll_ms = 250;  // while messages wait for their permission
 
 }  // namespace
 
@@ -79,6 +80,11 @@ void delayed_messages::remove_published() {
   if (!published_.empty()) home_.timers().set(settle_timer_, published_.front().at_ms + settle_ms);
 }
 
+// They keep their order, and precede those that are due for the first time.
+void delayed_messages::retry_denied(uint64_t until_ms) {
+  while (denied_.messages() > 0 && denied_.due_ms() <= until_ms) messages_.add(0, denied_.pop());
+}
+
 std::vector<core::delayed::entry> delayed_messages::take_due() {
   auto& count = home_.count();
   std::vector<core::delayed::entry> due;
@@ -88,8 +94,19 @@ std::vector<core::delayed::entry> delayed_messages::take_due() {
     home_.timers().set(timer_, home_.now_ms() + pause_ms);
     return due;
   }
+  const uint64_t version = node_.rights_version.load();
+  retry_denied(std::exchange(rights_version_, version) != version ? UINT64_MAX : home_.now_ms());
   for (size_t n = 0; n < due_per_turn && messages_.due_ms() <= home_.now_ms(); ++n) {
     core::delayed::entry e = messages_.pop();
+    const bool has_expired = e.msg->expired(home_.now_ms());
+    const auto verdict =
+        has_expired ? core::author_verdict::drop : node_.check_delayed(e, home_.now_ms());
+    if (verdict == core::author_verdict::wait) {
+      if (e.denied_until_ms == 0) e.denied_until_ms = home_.now_ms() + core::denied_wait_ms;
+      const uint64_t until_ms = e.denied_until_ms;
+      denied_.add(until_ms, std::move(e));
+      continue;
+    }
     count.delayed.sub();
     count.delayed_published.add();
     if (const uint64_t number = take_number(*e.msg)) {
@@ -97,10 +114,10 @@ std::vector<core::delayed::entry> delayed_messages::take_due() {
       ++last_due_;
       if (!settle_timer_.armed()) home_.timers().set(settle_timer_, home_.now_ms() + settle_ms);
     }
-    if (e.msg->expired(home_.now_ms())) {
+    if (has_expired) {
       count.published.add();
       count.expired.add();
-    } else if (!node_.allows_delayed(e.publisher, *e.msg)) {
+    } else if (verdict == core::author_verdict::drop) {
       count.published.add();
       count.refused.add();
     } else {
@@ -123,12 +140,15 @@ std::vector<store::change> delayed_messages::take_removals() {
 }
 
 void delayed_messages::arm() {
-  if (messages_.messages() > 0) home_.timers().set(timer_, messages_.due_ms());
+  if (denied_.messages() > 0)
+    home_.timers().set(timer_, std::min(messages_.due_ms(), home_.now_ms() + reload_poll_ms));
+  else if (messages_.messages() > 0)
+    home_.timers().set(timer_, messages_.due_ms());
 }
 
 void delayed_messages::count_bytes() {
-  home_.count().delayed_bytes.add(messages_.bytes() - counted_bytes_);
-  counted_bytes_ = messages_.bytes();
+  const uint64_t bytes = messages_.bytes() + denied_.bytes();
+  home_.count().delayed_bytes.add(bytes - std::exchange(counted_bytes_, bytes));
 }
 
 }  // namespace dunlin

@@ -62,6 +62,7 @@ class delayed_messages {
     return number;
   }
   void remove_published();
+  void retry_denied(uint64_t until_ms);
   void arm();
   void ask_now() { due_now_.ask(); }
   void count_bytes();
@@ -72,6 +73,8 @@ class delayed_messages {
   next_turn due_now_;
   // Each has the number of its record on the disk as its number; 0: it has none.
   core::delayed messages_;
+  core::delayed denied_;         // by the end of their wait
+  uint64_t rights_version_ = 0;  // with which they were denied
   uint64_t counted_bytes_ = 0;
   net::member_timer<&delayed_messages::ask_now> timer_{*this};
   std::deque<published> published_;
@@ -83,6 +86,7 @@ template <class F>
 void delayed_messages::give_away(F f) {
   const uint64_t now = home_.now_ms();
   std::vector<store::change> given;
+  retry_denied(UINT64_MAX);
   while (messages_.messages() > 0) {
     const uint64_t due = messages_.due_ms();
     core::delayed::entry e = messages_.pop();

@@ -20,6 +20,7 @@
 #include "broker/access/held_names.hpp"
 #include "broker/access/login_changes.hpp"
 #include "broker/config/settings/present_settings.hpp"
+#include "broker/core/delayed.hpp"
 #include "broker/core/queue_room.hpp"
 #include "broker/guard/node_guard.hpp"
 #include "broker/guard/reactor_watch.hpp"
@@ -98,8 +99,9 @@ struct routing_context : present_settings, node_topology {
   operate::share_drops share_drops;
   operate::observer* observer = nullptr;  // null unless history or OpenTelemetry is on
   // Whether the author of a delayed message may still publish it. Logs a denial.
-  std::function<bool(const core::publisher&, const mqtt::message&)> allows_delayed =
-      [](const core::publisher&, const mqtt::message&) { return true; };
+  std::function<core::author_verdict(const core::delayed::entry&, uint64_t now_ms)> check_delayed =
+      [](const core::delayed::entry&, uint64_t) { return core::author_verdict::publish; };
+  std::atomic<uint64_t> rights_version{0};  // rises when a reload may have changed the roles
   // Of all shards. They change often, so they share no cache line with other members.
   struct alignas(64) retained_totals {
     std::atomic<uint64_t> messages{0}, bytes{0}, removals{0};

@@ -185,7 +185,7 @@ void client::check_keep_alive() {
     return;
   }
   if (login_ && login_->has_withheld_too_long()) [[unlikely]]
-    return ask_to_subscribe_again(session_);
+    return review_suspensions_soon(session_);
   uint64_t due_ms = login_ ? login_->due_ms() : dunlin::login::never;
   if (waits_for_answers_) {  // nothing reports that may_read_on() has changed
     constexpr uint64_t check_interval_ms = 500;

@@ -383,6 +383,7 @@ void session::disconnect(departure how, reason code, std::string_view why) {
   if (how == departure::by_client) report_presence(*this, rules::client_event_kind::disconnect);
   report_presence(*this, rules::client_event_kind::tcpclean);
   const auto withheld = client_.login() ? client_.login()->take_withheld() : nullptr;
+  if (withheld) withheld->take_queued();
   client_.disconnect(how, code);
   connection_ = nullptr;
   state_.disconnected(home().now_ms());

@@ -157,7 +157,7 @@ def store(node):
 
 def is_withheld(name):
     filters = [s["filter"].split("/", 2) for s in shown(name)["filters"]]
-    return [(f[0], f[-1]) for f in filters] == [("$withheld", WITHHELD[name])]
+    return [f[-1] for f in filters if f[0] == "$withheld"] == [WITHHELD[name]]
 
 
 def check_paged_queue():

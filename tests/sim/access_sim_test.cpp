@@ -1,5 +1,7 @@
 // What clients may do by their role (access.roles): the answers to what is forbidden.
 #include <deque>
+#include <random>
+#include <sstream>
 #include <string>
 #include <utility>
 #include <vector>
@@ -232,6 +234,7 @@ TEST_F(AccessSim, AConnectedClientLosesWhatItMayNotReadAnyMore) {
   c.subscribe({{"home/u1/#", {.qos = 1}}, {"news/+", {.qos = 1}}, {"news/1", {.qos = 1}}});
   world_->run();
   c.take();
+  world_->change_settings([](settings& s) { s.purges_on_reload = true; });
   change({{"home/%u/#"}, {.filter = "news/#", .subscribe = false}, {"home/u1/x"}});
   EXPECT_EQ(c.take(), "disconnect 87; closed");
   EXPECT_EQ(p.take(), "") << "its rights are enough";
@@ -261,7 +264,91 @@ TEST_F(AccessSim, AnOfflineClientDoesNotGetWhatWaitedForIt) {
   world_->run();
   change({{"b"}, {.filter = "a/#", .subscribe = false}});
   c.auto_ack = true;
-  EXPECT_EQ(connack(c, as("u1", persistent())), "connack 00; b=mine q1");
+  EXPECT_EQ(connack(c, as("u1", persistent())), "connack 00 present; b=mine q1");
+}
+
+TEST_F(AccessSim, ASuspensionEndsAfterADay) {
+  begin({{"#"}});
+  const auto o = as("u1", persistent());
+  client& c = ready("u1", o);
+  subscribe(c, "open/a");
+  change({{"b"}});
+  ready("p").publish("open/a", "lost", 1);
+  world_->advance(23 * 3'600'000);
+  EXPECT_EQ(c.take(), "");
+  world_->advance(2 * 3'600'000);
+  EXPECT_EQ(c.take(), "disconnect 87; closed");
+  change({{"#"}});
+  EXPECT_EQ(connack(c, o), "connack 00");
+}
+
+TEST_F(AccessSim, ARelabeledMessageWaitsForItsSubscription) {
+  begin({{"#"}});
+  client& c = ready("u1", as("u1", persistent()));
+  subscribe(c, "a");
+  subscribe(c, "b");
+  change({{"b"}});
+  rules::inbound_message m;
+  m.topic = "a";
+  m.shown_topic = "b";
+  m.payload = "secret";
+  world_->inject({m});
+  world_->run();
+  EXPECT_EQ(c.take(), "");
+  change({{"#"}});
+  EXPECT_EQ(c.payloads(), "secret");
+}
+
+TEST_F(AccessSim, ADeniedDelayedMessageWaitsForADay) {
+  begin({{"#"}});
+  client& s = ready("s");
+  subscribe(s, "open/#");
+  for (const uint64_t hours : {23, 25}) {
+    ready("u1", as("u1")).publish("$delayed/5/open/a", std::to_string(hours), 1);
+    world_->run();
+    change({{"b"}});
+    world_->advance(10'000);
+    world_->advance(hours * 3'600'000);
+    EXPECT_EQ(s.payloads(), "");
+    change({{"#"}});
+    world_->advance(1000);
+    EXPECT_EQ(s.payloads(), hours < 24 ? "23" : "");
+  }
+}
+
+// Nothing forbidden is delivered, and nothing permitted is lost or overtaken.
+TEST_F(AccessSim, SuspensionsFollowTheirModel) {
+  begin({{"#"}});
+  client &c = ready("u1", as("u1", persistent())), &p = ready("p");
+  const std::string topics[] = {"open/0", "open/1", "open/2"};
+  for (const std::string& topic : topics) subscribe(c, topic);
+  std::mt19937 random(1);
+  int sent[3] = {}, got[3] = {};
+  uint32_t allowed = 7;
+  for (int step = 0; step < 3000; ++step) {
+    const uint32_t what = random() % 8, t = random() % 3;
+    if (what < 4) {
+      p.publish(topics[t], std::to_string(sent[t]++ * 3 + t), 1);
+    } else if (what < 6) {
+      allowed ^= 1u << t;
+      std::vector<right> rights{{"other"}};
+      for (uint32_t i = 0; i < 3; ++i)
+        if (allowed >> i & 1) rights.push_back({topics[i]});
+      change(std::move(rights));
+    } else if (c.open()) {
+      c.lose();
+    } else {
+      world_->connect(c, as("u1", persistent()));
+    }
+    world_->run();
+    std::istringstream payloads(c.payloads());
+    for (int n = 0; payloads >> n;) {
+      ASSERT_TRUE(allowed >> n % 3 & 1) << step;
+      ASSERT_EQ(n / 3, got[n % 3]++) << step;
+    }
+    for (uint32_t i = 0; i < 3; ++i)
+      ASSERT_TRUE(!c.open() || !(allowed >> i & 1) || got[i] == sent[i]) << step;
+  }
 }
 
 TEST_F(AccessSim, AWillThatIsForbiddenMeanwhileIsNotPublished) {
@@ -304,9 +391,12 @@ TEST_F(AccessSim, AUserWhoIsGoneIsDisconnected) {
 TEST_F(AccessSim, RolesComeIntoForceForClientsThatAreConnected) {
   start();
   client& c = ready("u1", {.user_name = "u1"});
-  subscribe(c, "home/u1/#");
+  subscribe(c, "+/#");
+  client& p = ready("p");
   change({{"home/%u/#"}});
-  EXPECT_EQ(c.take(), "disconnect 87; closed");
+  p.publish("open/a", "forbidden", 1);
+  world_->run();
+  EXPECT_EQ(c.take(), "");
 }
 
 TEST_F(AccessSim, WhatTheOperatorHasSubscribedToStays) {

@@ -4,6 +4,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -38,7 +39,7 @@ bool is_automatic(const session_base& s, std::string_view filter) {
 
 enum class revocation_scope : uint8_t {
   shared_subscriptions,  // which are withheld
-  withholding,           // all subscriptions, but their queued messages stay (withheld.hpp)
+  withholding,           // all subscriptions are suspended (withheld.hpp)
   all_subscriptions,     // with their messages
   ended_login,           // and with those that were withheld before
 };
@@ -55,49 +56,61 @@ bool role_allows_filter(const session_base& s, const access::role& r, core::topi
   return allows_filter(s, access::rights(own, who), filter);
 }
 
-// Withholds those of the forbidden subscriptions that may be a mistake. True: a shared one.
-bool withhold_forbidden(client_host& s, const access::role& r, core::topic_user who,
-                        revocation_scope scope, const std::vector<std::string>& forbidden) {
-  const bool withholds = scope == revocation_scope::withholding;
-  const bool keeps_messages = withholds && has_room_to_withhold(s, forbidden.size());
-  const bool keeps_groups = (withholds || scope == revocation_scope::shared_subscriptions) &&
-                            s.state().expiry_s() > 0 && s.storage().has_group_queues();
-  bool has_group = false;
-  for (const std::string_view filter : forbidden) {
-    const bool is_shared = mqtt::parse_shared(filter).has_value();
-    const bool has_queue = s.state().subscriptions().find(filter)->second.options.qos > 0;
-    if (is_shared ? !keeps_groups || !has_queue : !keeps_messages) continue;
-    if (r.is_extended() && role_allows_filter(s, r, who, filter)) continue;  // a denial
-    withhold(s, filter);
-    has_group = has_group || is_shared;
-  }
-  return has_group;
+// Whether what forbids the subscription may be a mistake.
+bool is_suspended_instead(client_host& s, const access::role& r, core::topic_user who,
+                          revocation_scope scope, std::string_view filter) {
+  if (r.is_extended() && role_allows_filter(s, r, who, filter)) return false;  // a denial
+  if (scope != revocation_scope::shared_subscriptions)
+    return scope == revocation_scope::withholding;
+  return s.state().expiry_s() > 0 && s.storage().has_group_queues() &&
+         s.state().subscriptions().find(filter)->second.options.qos > 0;
 }
 
-// Finds the subscriptions that the client has no right to, and ends them. Returns the first; empty:
-// there was none.
+std::vector<std::string> find_forbidden(session_base& s, const access::rights& r,
+                                        revocation_scope scope) {
+  std::set<std::string, std::less<>> suspended;
+  if (scope != revocation_scope::ended_login)
+    for (const withheld_filter& f : withheld_filters(s)) {
+      suspended.insert(f.placeholder);
+      if (!mqtt::parse_shared(f.filter)) suspended.insert(f.filter);
+    }
+  std::vector<std::string> forbidden;
+  for (const auto& [text, subscription] : s.state().subscriptions()) {
+    const std::string_view filter = text.view();
+    if (scope == revocation_scope::shared_subscriptions && !mqtt::parse_shared(filter)) continue;
+    if (!suspended.contains(filter) && !allows_filter(s, r, filter) && !is_automatic(s, filter))
+      forbidden.emplace_back(filter);
+  }
+  return forbidden;
+}
+
+// Finds the subscriptions that the client has no right to, and suspends or ends them. Returns the
+// first of which the client has to learn; empty: there is none.
 std::string end_forbidden(client_host& s, const access::role_ptr& role, core::topic_user who,
                           revocation_scope scope) {
-  const access::rights r(role, who);
-  const auto is_allowed = [&](std::string_view filter) {
-    if (scope == revocation_scope::shared_subscriptions && !mqtt::parse_shared(filter)) return true;
-    if (scope != revocation_scope::ended_login && withheld_filter::parse(filter)) return true;
-    return allows_filter(s, r, filter);
-  };
-  std::vector<std::string> forbidden;
-  for (const auto& [filter, subscription] : s.state().subscriptions())
-    if (!is_allowed(filter.view()) && !is_automatic(s, filter.view()))
-      forbidden.emplace_back(filter.view());
-  if (forbidden.empty()) return {};
+  std::string lost;
+  std::vector<std::string> leaving;
+  bool keeps_group = false;
+  for (std::string& filter : find_forbidden(s, access::rights(role, who), scope)) {
+    const bool stays = is_suspended_instead(s, *role, who, scope, filter) && withhold(s, filter);
+    if (lost.empty() && (!stays || scope != revocation_scope::withholding)) lost = filter;
+    if (stays && !mqtt::parse_shared(filter)) continue;
+    keeps_group = keeps_group || stays;
+    leaving.push_back(std::move(filter));
+  }
+  if (leaving.empty()) return lost;
   uint32_t due = 0;
   const auto shared = s.state().shared_subscriptions();
-  s.connects().set_out_of_step();  // first, so that the storage writes it with each removal
+  // First, so that the storage writes it with each removal.
+  if (!lost.empty()) s.connects().set_out_of_step();
+  // Only a client that stays connected acknowledges what is in flight.
+  const bool returns_all = !lost.empty() || !s.connection();
   // First, so that the messages in flight stay ahead of the unsent ones.
-  if (withhold_forbidden(s, *role, who, scope, forbidden)) return_all_shared(s, shared);
-  for (const auto& filter : forbidden) unsubscribe(s, filter, {}, due);
-  // The client will begin anew, so it never acknowledges what is in flight.
-  if (s.state().shared_subscriptions().size() < shared.size()) return_all_shared(s, shared);
-  return forbidden.front();
+  if (returns_all && keeps_group) return_all_shared(s, shared);
+  for (const auto& filter : leaving) unsubscribe(s, filter, {}, due);
+  if (returns_all && s.state().shared_subscriptions().size() < shared.size())
+    return_all_shared(s, shared);
+  return lost;
 }
 
 // For a client that may still log in. Only a role of the file can be a reload's mistake.
@@ -105,30 +118,79 @@ revocation_scope scope_of_lost_permission(session_base& s, const access::role& r
   const settings& now = s.node().in_force();
   const bool is_of_file =
       r.is_for_devices() || (!r.is_confined() && now.roles && now.roles->find(r.name()));
-  return is_of_file && !in_catalog && !now.purges_on_reload && s.state().expiry_s() > 0
-             ? revocation_scope::withholding
-             : revocation_scope::all_subscriptions;
+  return is_of_file && !in_catalog && !now.purges_on_reload ? revocation_scope::withholding
+                                                            : revocation_scope::all_subscriptions;
 }
 
 struct due_filters {
-  std::vector<std::string> restored, ended;  // their placeholders
-  bool empty() const { return restored.empty() && ended.empty(); }
+  std::vector<withheld_filter> restored, ended, lasting;
+  bool lacks_subscription = false;  // one of the restored, because version 0.9 has ended it
+  bool is_forbidden = false;        // one of the ended
 };
 
-// A grant never restores messages: they may be from a time when it was revoked.
-due_filters find_due_filters(session_base& s, const access::role_ptr& role, core::topic_user who) {
-  const bool is_enforced = role && role->enforced();
+// `l` is null until the client is connected.
+due_filters find_due_filters(session_base& s, const access::role_ptr& role, core::topic_user who,
+                             login* l) {
   due_filters due;
-  for (withheld_filter& f : withheld_filters(s)) {
-    const bool is_allowed = !is_enforced || allows_filter(s, access::rights(role, who), f.filter);
-    const bool is_by_grant = is_allowed && is_enforced && role->is_extended() &&
-                             !role_allows_filter(s, *role, who, f.filter);
-    if (is_by_grant || wall_clock_ms() >= f.until_ms)
-      due.ended.push_back(std::move(f.placeholder));
-    else if (is_allowed)
-      due.restored.push_back(std::move(f.placeholder));
+  std::vector<withheld_filter> all = withheld_filters(s);
+  if (all.empty()) return due;
+  const bool is_enforced = role && role->enforced();
+  const int64_t now_ms = std::max<int64_t>(wall_clock_ms(), l ? l->wall_now_ms() : 0);
+  const bool is_crowded =
+      crowds_out_others(s, l && l->withheld() ? l->withheld()->set_aside() : core::amount{});
+  for (withheld_filter& f : all) {
+    const bool is_allowed = !is_enforced || is_automatic(s, f.filter) ||
+                            allows_filter(s, access::rights(role, who), f.filter);
+    // A grant never restores messages: they may be from a time when it was revoked.
+    const bool is_by_catalog = is_enforced && role->is_extended() &&
+                               is_allowed != role_allows_filter(s, *role, who, f.filter);
+    const bool is_shared = mqtt::parse_shared(f.filter).has_value();
+    const bool is_whole = is_shared || s.state().subscriptions().contains(f.filter);
+    // Nothing says since when an offline client is allowed again.
+    const bool is_over = now_ms >= f.until_ms && !(is_allowed && is_whole);
+    if (is_by_catalog || is_over || (!is_allowed && !is_shared && is_crowded)) {
+      due.is_forbidden = due.is_forbidden || !is_allowed;
+      due.ended.push_back(std::move(f));
+    } else if (is_allowed) {
+      due.lacks_subscription = due.lacks_subscription || !is_whole;
+      due.restored.push_back(std::move(f));
+    } else {
+      due.lasting.push_back(std::move(f));
+    }
   }
   return due;
+}
+
+void end_withheld(client_host& s, const std::vector<withheld_filter>& all) {
+  uint32_t replies = 0;
+  for (const withheld_filter& f : all) {
+    s.connects().set_out_of_step();
+    unsubscribe(s, f.filter, {}, replies);
+    unsubscribe(s, f.placeholder, {}, replies);
+  }
+}
+
+// The returning client has not acknowledged some messages, and must not get the suspended ones.
+void settle_retransmissions(client_host& s, const std::vector<withheld_filter>& all) {
+  if (s.state().to_client.in_flight() == 0 && !s.storage().has_retransmissions(s)) return;
+  for (const withheld_filter& f : all) {
+    const bool is_shared = mqtt::parse_shared(f.filter).has_value();
+    const auto found = s.state().subscriptions().find(is_shared ? f.placeholder : f.filter);
+    // It would keep the packet identifier of an exchange that never ends.
+    if (found != s.state().subscriptions().end() && found->second.options.qos == 2)
+      s.connects().set_out_of_step();
+    if (!is_shared || s.state().subscriptions().contains(f.filter)) continue;
+    return_all_shared(s, {core::filter_parts(core::filter_ptr(f.filter))});
+    s.storage().subscription_changed(s, f.filter, nullptr, false);  // an inbox returns them
+  }
+}
+
+// From now on, the connection gets nothing through the session's suspended subscriptions.
+void apply_placeholders(client_host& s, login& l) {
+  if (!l.withheld() && withheld_filters(s).empty()) return;
+  if (!l.withheld()) l.set_withheld(std::make_unique<withheld_messages>(s));
+  l.withheld()->read_filters();
+  l.check_deliveries();
 }
 
 // Whether a topic is one that the session subscribes to now, or withholds.
@@ -290,8 +352,7 @@ void apply_changed_rights(client_host& s, client& c, bool in_catalog) {
   c.set_role(now.role);
   const bool is_device = record.login() == catalog::LoginRecord::DEVICE_CREDENTIAL;
   if (now.found.entry || is_external || is_device) c.login()->set_entry(now.found.entry);
-  if (!find_due_filters(s, now.role, who).empty()) ask_to_subscribe_again(s);
-  if (!now.role || !now.role->enforced()) return;
+  if (!now.role || !now.role->enforced()) return review_suspensions(s, c);
   if (before && before->may_use_id(who) && !now.role->may_use_id(who))
     return end_login(s, c, now, "its role no longer allows its client ID",
                      scope_of_withdrawn_login(s, in_catalog));
@@ -302,7 +363,7 @@ void apply_changed_rights(client_host& s, client& c, bool in_catalog) {
   update_will_tokens(s, l);
   const std::string lost =
       end_forbidden(s, now.role, who, scope_of_lost_permission(s, *now.role, in_catalog));
-  if (lost.empty()) return;
+  if (lost.empty()) return review_suspensions(s, c);
   await_return(s, nullptr, who);
   s.disconnect(departure::by_server, reason::not_authorized,
                "it may not subscribe to " + lost + " any more");
@@ -313,14 +374,18 @@ void apply_changed_rights(client_host& s, client& c, bool in_catalog) {
 // when the subscriptions have ended before.
 void apply_rights(client_host& s, const connect_request& r) {
   const core::topic_user who{s.client_id(), r.user_is_checked ? std::string_view(r.user_name) : ""};
-  const due_filters due = find_due_filters(s, r.role, who);
   const bool is_enforced = r.role && r.role->enforced();
-  if (!is_enforced && due.empty()) return;
-  if (!due.empty()) s.connects().set_out_of_step();  // so that the client subscribes again
-  uint32_t replies = 0;
-  for (const std::string& placeholder : due.ended) unsubscribe(s, placeholder, {}, replies);
+  const size_t suspended = withheld_filters(s).size();
+  if (!is_enforced && suspended == 0) return;
   // Nothing says which change has forbidden a subscription while the client was offline.
   if (is_enforced) end_forbidden(s, r.role, who, scope_of_lost_permission(s, *r.role, false));
+  // So a client is told to subscribe again if the cause may be the catalog or its token.
+  if (is_enforced && (r.entry || r.role->claim()) && withheld_filters(s).size() > suspended)
+    s.connects().set_out_of_step();
+  const due_filters due = find_due_filters(s, r.role, who, nullptr);
+  if (due.lacks_subscription) s.connects().set_out_of_step();
+  end_withheld(s, due.ended);
+  settle_retransmissions(s, due.lasting);
   if (s.connects().out_of_step()) drop_unwanted(s);
 }
 
@@ -337,10 +402,54 @@ void drop_personal_messages(client_host& s) {
 
 void begin_withholding(client_host& s, const client& c) {
   login* l = c.login();
-  for (const auto& placeholder :
-       find_due_filters(s, l ? l->role() : nullptr, c.checked_user()).restored)
-    restore_withheld(s, placeholder);
-  if (l) l->set_withheld(withheld_messages::begin(s));
+  for (const withheld_filter& f :
+       find_due_filters(s, l ? l->role() : nullptr, c.checked_user(), l).restored)
+    restore_withheld(s, f.placeholder);
+  if (l) apply_placeholders(s, *l);
+}
+
+void review_suspensions(client_host& s, client& c) {
+  login* l = c.login();
+  if (!s.connection() || !l) return;
+  const due_filters due = find_due_filters(s, l->role(), c.checked_user(), l);
+  if (!due.ended.empty()) {
+    end_withheld(s, due.ended);
+    c.end_holding(false, false);
+    s.ownership().delay_will(s);
+    s.disconnect(departure::by_server,
+                 due.is_forbidden ? reason::not_authorized : reason::administrative_action,
+                 "its suspended subscription to " + due.ended.front().filter + " has ended");
+    return purge_queue(s);
+  }
+  const bool resumes = !due.restored.empty() && !due.lacks_subscription && l->withheld();
+  if (due.lacks_subscription) ask_to_subscribe_again(s);
+  if (resumes) {
+    l->withheld()->take_queued();
+    for (const withheld_filter& f : due.restored) restore_withheld(s, f.placeholder);
+  }
+  apply_placeholders(s, *l);
+  if (!l->withheld()) return;
+  if (resumes) {
+    l->withheld()->return_to_queue();
+    s.deliveries().begin_base();
+    s.deliveries().pump();
+    s.deliveries().update_flow();
+  }
+  c.check_keep_alive();  // sets the timer for the end of the suspensions
+}
+
+// This connection goes on withholding the filter's messages, and the next one drops them.
+bool end_suspension(client& c, std::string_view filter, reply_to reply, uint32_t& due) {
+  client_host& s = c.owner();
+  if (!c.login() || !c.login()->withheld()) return false;
+  bool was_suspended = false;
+  for (const withheld_filter& f : withheld_filters(s)) {
+    if (f.filter != filter) continue;
+    if (!mqtt::parse_shared(filter)) s.connects().set_out_of_step();
+    c.login()->withheld()->end_report(f.placeholder);
+    was_suspended = unsubscribe(s, f.placeholder, reply, due);
+  }
+  return was_suspended;
 }
 
 void catch_up_with_changes(session_base& s, const connect_request& r) {

@@ -1,7 +1,8 @@
 // Takes from a session what its client may not do any more (access.roles, access.users).
 //
-// A client that loses a subscription is disconnected, and its next CONNACK says that there is no
-// session. So it subscribes again and sees the refusal: MQTT has no other way to tell it.
+// A reload only suspends a subscription (withheld.hpp). A client that loses one is disconnected,
+// and its next CONNACK says that there is no session. So it subscribes again and sees the refusal:
+// MQTT has no other way to tell it.
 #pragma once
 
 #include <functional>
@@ -24,6 +25,10 @@ void apply_rights(client_host& s, const connect_request& r);
 void drop_personal_messages(client_host& s);
 // That client has its CONNACK, and no message yet (withheld.hpp).
 void begin_withholding(client_host& s, const client& c);
+// Resumes or ends the suspended subscriptions for which that is due. May end the connection.
+void review_suspensions(client_host& s, client& c);
+// The client unsubscribes: removes the filter's placeholder. False: it has none.
+bool end_suspension(client& c, std::string_view filter, reply_to reply, uint32_t& due);
 // The client has connected: lets the session look at bans and rights that came after its CONNECT.
 void catch_up_with_changes(session_base& s, const connect_request& r);
 

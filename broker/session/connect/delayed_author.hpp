@@ -10,7 +10,8 @@ class client;
 
 // For publish_item::author. The client is connected.
 core::shared_text author_of_delayed(const client& c, const mqtt::message& m);
-// For routing_context::allows_delayed. May read the catalog.
-bool author_may_publish(const node_context& n, const core::publisher& from, const mqtt::message& m);
+// For routing_context::check_delayed. May read the catalog.
+core::author_verdict check_delayed_author(const node_context& n, const core::publisher& from,
+                                          const mqtt::message& m, core::author_check when);
 
 }  // namespace dunlin

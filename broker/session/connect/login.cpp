@@ -79,7 +79,9 @@ void login::check_deliveries() {
   if (rights_ && rights_->role().enforced()) session_.state().to_client.set_gate(this);
 }
 
-bool login::may_receive(const mqtt::message& m) const {
+bool login::may_receive(const core::delivery& d) const {
+  if (withheld_ && withheld_->holds(d)) return false;
+  const mqtt::message& m = *d.msg;
   return m.is_relabeled() || may_receive(m.topic(), !node_context::p2p_target(m.topic()).empty());
 }
 
@@ -209,7 +211,8 @@ bool login::tokens_hold() {
 
 uint64_t login::due_ms() const {
   uint64_t due = disconnect_ms_ == 0 ? never : disconnect_ms_;
-  if (withheld_) due = std::min(due, static_cast<uint64_t>(withheld_->until_ms()));
+  if (withheld_ && withheld_->until_ms() != INT64_MAX)
+    due = std::min(due, static_cast<uint64_t>(withheld_->until_ms()));
   if (tokens_)
     for (const auto& t : tokens_->all())
       due = std::min(due, t.told ? t.end_ms() : t.end_ms() - notice_ms);

@@ -52,13 +52,15 @@ class login final : public core::delivery_gate {
   // From now on each message to the client is checked against its permissions when it is sent.
   // That is needed where a message has not come through a subscription that was checked with them.
   void check_deliveries();
-  bool may_receive(const mqtt::message& m) const override;
+  bool may_receive(const core::delivery& d) const override;
   bool may_receive(std::string_view topic, bool is_p2p) const;
   void note_drop(const core::delivery& d) const override {
     if (withheld_) withheld_->take(d);
   }
+  withheld_messages* withheld() { return withheld_.get(); }  // null: nothing was suspended
   void set_withheld(std::unique_ptr<withheld_messages> w) { withheld_ = std::move(w); }
   std::unique_ptr<withheld_messages> take_withheld() { return std::move(withheld_); }
+  uint64_t wall_now_ms() const;
   bool has_withheld_too_long() const {
     return withheld_ && wall_now_ms() >= static_cast<uint64_t>(withheld_->until_ms());
   }
@@ -96,7 +98,6 @@ class login final : public core::delivery_gate {
   reauthentication* authentication() { return authentication_ ? &*authentication_ : nullptr; }
 
  private:
-  uint64_t wall_now_ms() const;
   void note_denied(std::string_view what, std::string_view topic, const std::string& why);
   bool passes(access::act what, std::string_view topic, const access::decision& answer);
 

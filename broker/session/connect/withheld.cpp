@@ -5,9 +5,11 @@
 #include <utility>
 
 #include "base/log.hpp"
+#include "base/recent_troubles.hpp"
 #include "base/wall_clock.hpp"
 #include "broker/mqtt/topic.hpp"
-#include "broker/session/client_host.hpp"
+#include "broker/session/connect/changed_rights.hpp"
+#include "broker/session/session.hpp"
 #include "broker/session/subscriber/session_queue.hpp"
 #include "broker/session/subscriber/subscriptions.hpp"
 
@@ -17,6 +19,15 @@ namespace {
 // purge_inbox() in broker/modes/postgresql/sql/functions/purge.sql knows it too.
 constexpr std::string_view withheld_prefix = "$withheld/";
 constexpr int64_t withheld_ms = int64_t{24} * 3'600'000;
+
+bool fits_into_queue(session_base& s, const core::amount& length) {
+  return !length.exceeds(queue_capacity(s)) ||
+         (s.status().is_stored() && s.storage().takes_long_queue(s, length));
+}
+
+uint64_t unfinished_messages(session_base& s) {
+  return queue_length(s).messages + s.state().to_client.in_flight();
+}
 
 }  // namespace
 
@@ -38,25 +49,22 @@ std::string_view withheld_group(std::string_view subscription) {
   return subscription.substr(subscription.size() - f->filter.size());
 }
 
-std::string placeholder_of_group(session_base& s, std::string_view filter) {
-  if (!mqtt::parse_shared(filter)) return {};
-  for (const auto& [text, subscription] : s.state().subscriptions())
-    if (withheld_group(text.view()) == filter) return std::string(text.view());
-  return {};
+bool crowds_out_others(session_base& s, core::amount set_aside) {
+  set_aside += queue_length(s);
+  if (s.state().expiry_s() == 0 ||
+      fits_into_queue(s, {2 * set_aside.messages, 2 * set_aside.bytes}))
+    return false;
+  const auto& all = s.state().subscriptions();
+  size_t suspended = 0;
+  for (const withheld_filter& f : withheld_filters(s)) suspended += all.contains(f.filter) ? 2 : 1;
+  return suspended < all.size();
 }
 
-bool has_room_to_withhold(session_base& s, size_t lost_subscriptions) {
-  const core::amount length = queue_length(s);
-  if (length.messages == 0 && s.state().to_client.in_flight() == 0) return false;
-  return !s.node().in_force().has_queue_cap() || !length.exceeds(queue_capacity(s) / 2) ||
-         lost_subscriptions + withheld_filters(s).size() == s.state().subscriptions().size();
-}
-
-void withhold(session_base& s, std::string_view filter) {
+bool withhold(session_base& s, std::string_view filter) {
   const std::string placeholder = std::string(withheld_prefix) +
                                   std::to_string(wall_clock_ms() + withheld_ms) + '/' +
                                   std::string(filter);
-  if (placeholder.size() > UINT16_MAX) return;  // no storage takes it
+  if (placeholder.size() > UINT16_MAX) return false;  // no storage takes it
   core::subscription kept;
   if (mqtt::parse_shared(filter)) kept = s.state().subscriptions().find(filter)->second;
   kept.options.retain_handling = 2;
@@ -64,6 +72,7 @@ void withhold(session_base& s, std::string_view filter) {
   log::warn(
       "messages_withheld",
       {{"client_id", s.client_id()}, {"filter", filter}, {"queued", queue_length(s).messages}});
+  return true;
 }
 
 void restore_withheld(client_host& s, std::string_view placeholder) {
@@ -82,39 +91,101 @@ std::vector<withheld_filter> withheld_filters(session_base& s) {
   return all;
 }
 
-std::unique_ptr<withheld_messages> withheld_messages::begin(client_host& s) {
-  std::vector<withheld_filter> all = withheld_filters(s);
-  if (all.empty()) return nullptr;
-  return std::make_unique<withheld_messages>(s, std::move(all));
+withheld_messages::withheld_messages(client_host& s)
+    : session_(s), admitted_(unfinished_messages(s)) {}
+
+void withheld_messages::read_filters() {
+  filters_.clear();
+  awaits_review_ = false;
+  for (withheld_filter& f : withheld_filters(session_)) {
+    const auto shared = mqtt::parse_shared(f.filter);
+    std::string topics(shared ? shared->filter : f.filter);
+    const uint32_t share = shared ? core::share_of(shared->group, shared->filter) : 0;
+    auto report = hold_trouble(
+        {"access",
+         "the subscription " + f.filter + " of client " + std::string(session_.client_id()) +
+             " is suspended",
+         "its role forbids it; if that is a mistake, correct the role and reload within a day"});
+    filters_.push_back({std::move(f), std::move(topics), share, std::move(report)});
+  }
+}
+
+void withheld_messages::end_report(std::string_view placeholder) {
+  for (suspension& f : filters_)
+    if (f.placeholder == placeholder) f.report.reset();
 }
 
 int64_t withheld_messages::until_ms() const {
-  return std::ranges::min_element(filters_, {}, &withheld_filter::until_ms)->until_ms;
+  int64_t first = INT64_MAX;
+  for (const suspension& f : filters_) first = std::min(first, f.until_ms);
+  return first;
+}
+
+bool withheld_messages::holds(const core::delivery& d) const {
+  const auto any = [this](const auto& applies) { return std::ranges::any_of(filters_, applies); };
+  if (d.share != 0)
+    return any([&](const suspension& f) { return f.share == core::group_share(d.share); });
+  // Its topic does not tell which subscription has matched it.
+  if (d.msg->is_relabeled())
+    return any([&](const suspension& f) { return (f.share != 0) == d.of_group; });
+  const std::string_view topic = d.msg->topic();
+  // A message of a group becomes the member's own when it is set aside.
+  const auto matches = [&](const suspension& f) {
+    return (f.share != 0 || !d.of_group) && mqtt::matches(f.topics, topic);
+  };
+  if (!any(matches) || !node_context::p2p_target(topic).empty()) return false;
+  return std::ranges::none_of(session_.state().subscriptions(), [&](const auto& entry) {
+    const std::string_view text = entry.first.view();
+    const auto shared = mqtt::parse_shared(text);
+    return shared.has_value() == d.of_group &&
+           mqtt::matches(shared ? shared->filter : text, topic) &&
+           !any([text](const suspension& f) { return f.filter == text; });
+  });
 }
 
 void withheld_messages::take(const core::delivery& d) {
-  // Of a group's messages, those stay with the member that were in flight at QoS 2.
-  const auto matches = [&d](const withheld_filter& f) {
-    if (const auto shared = mqtt::parse_shared(f.filter))
-      return mqtt::matches(shared->filter, d.msg->topic());
-    return d.share == 0 && mqtt::matches(f.filter, d.msg->topic());
-  };
-  if (d.qos == 0 || std::ranges::none_of(filters_, matches)) return;
+  client_host& s = session_;
+  if (d.qos == 0 || s.state().expiry_s() == 0 || !holds(d)) return;
+  core::amount length = set_aside_;
+  length += {1, d.msg->footprint()};
+  if (!awaits_review_ && crowds_out_others(s, length)) {
+    awaits_review_ = true;
+    review_suspensions_soon(s);
+  }
+  if (length.messages > admitted_ && !fits_into_queue(s, length)) return;
+  set_aside_ = length;
   core::delivery copy{
       .msg = d.msg, .subscription_ids = d.subscription_ids, .qos = d.qos, .retain = d.retain};
-  if (session_.status().is_stored() && session_.storage().set_aside(session_, copy)) return;
+  if (s.status().is_stored() && s.storage().set_aside(s, copy)) return;
   taken_.push_back(std::move(copy));
+}
+
+void withheld_messages::take_queued() {
+  if (set_aside_.messages == 0 || !has_local_queue(session_)) return;
+  core::tally t;
+  const auto takes = [this](const core::delivery& d) {
+    take(d);
+    return holds(d);
+  };
+  session_.state().to_client.refuse_unsent(takes, t);
+  session_.deliveries().count(t);
 }
 
 void withheld_messages::return_to_queue() {
   client_host& s = session_;
+  if (set_aside_.messages == 0) return;
+  admitted_ = std::exchange(set_aside_, {}).messages + unfinished_messages(s);
   if (s.status().is_stored()) s.storage().return_set_aside(s);
   if (taken_.empty()) return;
   for (core::delivery& d : taken_) d.exempt = true;  // the queue had room for them
   s.home().count().published.add(taken_.size());
   s.status().arriving.fetch_add(static_cast<uint32_t>(taken_.size()));
-  deliver all{.items = std::move(taken_)};
+  deliver all{.items = std::exchange(taken_, {})};
   s.deliveries().enqueue(all, false);
+}
+
+void review_suspensions_soon(session_base& s) {
+  s.send(&s, session_task{[](session& self) { review_suspensions(self, self.client_side()); }});
 }
 
 void ask_to_subscribe_again(session_base& s) {

@@ -1,13 +1,16 @@
-// The queued messages of subscriptions that a reload has forbidden. The reload may be a mistake, so
-// they are kept for a day.
+// Subscriptions that a reload has forbidden. The reload may be a mistake, so they are suspended for
+// a day.
 //
-// A placeholder, "$withheld/UNTIL/FILTER", replaces each such subscription. It matches no message,
-// and every storage keeps it like any subscription. The messages stay in the session's queue. While
-// the client is connected, the storage sets them aside to let other messages pass. They return to
-// the queue when the connection ends.
+// A placeholder, "$withheld/UNTIL/FILTER", marks each one. It matches no message, and every storage
+// keeps it like any subscription. The subscription itself stays, and fills the session's queue.
+// While the client is connected, the storage sets those messages aside to let others pass. They
+// return to the front of the queue when the connection ends or the subscription resumes.
 //
-// The placeholder of a shared subscription has its options, and stays in the group as a member that
-// gets nothing. So the group lasts, and its messages wait in the group's queue.
+// The placeholder of a shared subscription replaces it, has its options, and stays in the group as
+// a member that gets nothing. So the group lasts, and its messages wait in the group's queue.
+//
+// Version 0.9 has replaced every subscription by its placeholder, so its client must subscribe
+// again.
 #pragma once
 
 #include <cstdint>
@@ -17,6 +20,7 @@
 #include <string_view>
 #include <vector>
 
+#include "broker/core/amount.hpp"
 #include "broker/core/delivery.hpp"
 
 namespace dunlin {
@@ -33,37 +37,49 @@ struct withheld_filter {
 
 // "$share/name/filter" if this is the placeholder of a shared subscription; else empty.
 std::string_view withheld_group(std::string_view subscription);
-// The opposite. Empty: the session has no such placeholder.
-std::string placeholder_of_group(session_base& s, std::string_view filter);
+std::vector<withheld_filter> withheld_filters(session_base& s);
 
-// False: the queue is empty, or withheld messages could keep others out of it.
-bool has_room_to_withhold(session_base& s, size_t lost_subscriptions);
-// Adds the placeholder. The caller then ends the subscription.
-void withhold(session_base& s, std::string_view filter);
+// Adds the placeholder. The caller then ends a shared subscription. False: the filter is too long.
+bool withhold(session_base& s, std::string_view filter);
 // Removes the placeholder. A shared subscription takes its place again.
 void restore_withheld(client_host& s, std::string_view placeholder);
-std::vector<withheld_filter> withheld_filters(session_base& s);
+// Whether withheld messages could keep those of permitted subscriptions out of the queue.
+bool crowds_out_others(session_base& s, core::amount set_aside);
 
 // A part of one connection's login.
 class withheld_messages {
  public:
-  // Before the first delivery. Null: the session withholds nothing.
-  static std::unique_ptr<withheld_messages> begin(client_host& s);
-  withheld_messages(client_host& s, std::vector<withheld_filter> all)
-      : session_(s), filters_(std::move(all)) {}
+  explicit withheld_messages(client_host& s);
 
+  void read_filters();       // after the session's placeholders have changed
   int64_t until_ms() const;  // of the filter that ends first
+  const core::amount& set_aside() const { return set_aside_; }
+  // Whether it may have come only through a suspended subscription.
+  bool holds(const core::delivery& d) const;
   // The client's permissions have denied it, so it leaves the queue.
   void take(const core::delivery& d);
-  // After the connection has ended.
+  // Takes those that would be ahead of the returning ones.
+  void take_queued();
   void return_to_queue();
+  void end_report(std::string_view placeholder);
 
  private:
+  struct suspension : withheld_filter {
+    std::string topics;                  // the filter without its group
+    uint32_t share = 0;                  // core::share_of; 0: not shared
+    std::shared_ptr<const void> report;  // for `dunlin status`
+  };
+
   client_host& session_;
-  const std::vector<withheld_filter> filters_;
+  std::vector<suspension> filters_;
   std::vector<core::delivery> taken_;  // of a session that is only in memory
+  core::amount set_aside_;
+  uint64_t admitted_ = 0;  // so many were in the queue already, whatever its limits are now
+  bool awaits_review_ = false;
 };
 
+// Calls review_suspensions() (changed_rights.hpp) after the present call.
+void review_suspensions_soon(session_base& s);
 // Ends the connection, so that the client connects and subscribes again. Its will waits for it.
 void ask_to_subscribe_again(session_base& s);
 

@@ -92,9 +92,15 @@ class session_storage {
   // do not pass the filter. True: the storage also sees to those in core::outgoing.
   virtual bool purge(client_host&, const topic_filter&) { return false; }
   // The message is about to leave the queue unsent. True: the storage keeps a copy, which returns
-  // to the queue after a crash or with return_set_aside(), when the connection has ended.
+  // to the queue after a crash or with return_set_aside(), which puts it ahead of the backlog.
   virtual bool set_aside(client_host&, const core::delivery&) { return false; }
   virtual void return_set_aside(client_host&) {}
+  // Whether a queue may have this length, which is over its capacity (core/queue_room.hpp).
+  virtual bool takes_long_queue(session_base& s, const amount& length) const {
+    return space(s).takes(length);
+  }
+  // Whether it begins with messages that a former connection has not acknowledged.
+  virtual bool has_retransmissions(session_base&) const { return false; }
   // The most that the storage can keep for one queue now, above the queue's base.
   virtual uint64_t queue_bytes_max() const { return UINT64_MAX; }
   virtual core::store_space space(session_base&) const { return {}; }

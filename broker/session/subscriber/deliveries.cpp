@@ -148,6 +148,8 @@ void deliveries::take(deliver& d, bool ended) {
     if (c) t.sent_from = c->output_end();
     s.storage().arrived(s, d, queue);
     return_to_withheld_groups(s, d.items);
+  } else if (s.past().groups() > 0) [[unlikely]] {
+    return_to_withheld_groups(s, d.items);
   }
   if (!c) return_late(s, d.items);
   if (in_force.limits.queue_full() == proto::Limits::DROP_OLDEST) [[unlikely]] {

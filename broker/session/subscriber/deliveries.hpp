@@ -51,6 +51,7 @@ class deliveries {
   gate_listing* gate() const;
   // The part of the queue that its capacity does not count.
   core::amount base() const;
+  void begin_base();  // for a long queue that has not grown under back-pressure
   // To be called when the output or the queue has changed.
   void update_flow();
   void note_holding();                 // its publishers begin to wait
@@ -90,7 +91,6 @@ class deliveries {
   void ask_retained();
 
   queue_watch& use_watch();
-  void begin_base();
   bool must_wait(const deliver& d) const;
   void update_status();
   void release_publishers();

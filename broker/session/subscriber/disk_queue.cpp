@@ -141,9 +141,9 @@ void disk_queue::begin() {
 
 // The backlog ends before its session does.
 void disk_queue::attach(backlog& b) {
-  b.attach(session_.home(), [&s = session_, &d = deliveries_](const backlog::answer& a) {
+  b.attach(session_.home(), [&s = session_, &d = deliveries_, &b](const backlog::answer& a) {
     const auto alive = caf::actor_cast<session_actor>(&s);
-    disk_queue(s, d).take_answer(a);
+    disk_queue(s, d).take_answer(b, a);
   });
 }
 
@@ -170,11 +170,22 @@ void disk_queue::end_if_empty() {
   if (rest_->waiting().empty() && returned(rest_).empty()) end();
 }
 
-void disk_queue::take_answer(const backlog::answer& a) {
+// Older messages have returned while these were being read.
+void disk_queue::put_back(const backlog& from, std::vector<core::delivery> messages) {
+  auto& parts = returned(rest_);
+  auto at = std::ranges::find_if(parts, [&from](const auto& part) { return part.get() == &from; });
+  at = parts.insert(at == parts.end() ? parts.begin() : at + 1,
+                    std::make_shared<backlog>(session_.node(), session_.status().queue));
+  attach(**at);
+  for (core::delivery& d : messages) (*at)->add(std::move(d));
+}
+
+void disk_queue::take_answer(backlog& from, const backlog::answer& a) {
   if (!rest_) return;
   core::tally t;
   backlog::result r = a(t);
   const bool has_read = r.can_read, can_let_go = r.can_let_go;
+  if (!r.messages.empty() && &from != &front()) put_back(from, std::exchange(r.messages, {}));
   const size_t parts = returned(rest_).size();
   give(std::move(r), t);
   end_if_empty();

@@ -78,7 +78,8 @@ class disk_queue {
   void note_size();
   void write();
   void give(backlog::result r, core::tally& t);
-  void take_answer(const backlog::answer& a);
+  void take_answer(backlog& from, const backlog::answer& a);
+  void put_back(const backlog& from, std::vector<core::delivery> messages);
 
   session_base& session_;
   deliveries& deliveries_;

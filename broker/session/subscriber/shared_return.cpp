@@ -75,7 +75,7 @@ void return_to_groups(client_host& s, std::vector<core::delivery> messages,
     const uint32_t share = core::share_of(g.group.view(), g.filter.view());
     // The shard of the group's queue is the first to know that no member is left to take them.
     const bool by_topic =
-        node_context::in_every_shard(g.filter.view()) && !withheld.contains(share);
+        node_context::in_every_shard(g.filter.view()) && !(n.queues && withheld.contains(share));
     const size_t home = group_name{g.filter, g.group}.home_shard(n);
     std::vector<std::vector<mqtt::message_ptr>> by_shard(n.shards.size());
     for (auto& d : messages)
@@ -181,7 +181,7 @@ void return_to_withheld_groups(client_host& s, std::vector<core::delivery>& item
   const auto may_return = [has_left](const core::delivery& d) {
     return d.share != 0 && (has_left || d.kept_offline);
   };
-  if (!s.node().queues || std::ranges::none_of(items, may_return)) return;
+  if (std::ranges::none_of(items, may_return)) return;
   for (const auto& [share, parts] : withheld_groups(s)) {
     // The client may have subscribed again before the session has seen the correction.
     if (s.state().subscriptions().contains(group_name{parts.filter, parts.group}.text())) continue;

@@ -6,6 +6,7 @@
 
 #include "broker/session/client.hpp"
 #include "broker/session/command_link.hpp"
+#include "broker/session/connect/changed_rights.hpp"
 #include "broker/session/connect/withheld.hpp"
 #include "broker/session/replies.hpp"
 #include "broker/session/subscriber/subscriptions.hpp"
@@ -79,11 +80,12 @@ bool subscription_packets::on_unsubscribe(client& c, const mqtt::frame& f) {
     std::string buffer;
     std::string_view filter = asked;
     const bool is_valid = change_filter(session.node().in_force(), session.user(), filter, buffer);
-    const bool was_withheld =
-        unsubscribe(session, placeholder_of_group(session, filter), token, a.shards_due);
+    bool was_withheld = end_suspension(c, filter, token, a.shards_due);
     // A subscription that is older than the rule that rewrites it has its filter as it was asked
     // for.
     if (is_valid && !session.state().subscriptions().contains(filter)) filter = asked;
+    was_withheld = end_suspension(c, filter, token, a.shards_due) || was_withheld;
+    if (withheld_filter::parse(filter)) filter = {};  // a client cannot lift a suspension
     c.route_held_if_matching(filter, false);
     if (c.has_commands()) command_link::of(session)->on_unsubscribe(filter);
     a.codes.push_back(unsubscribe(session, filter, token, a.shards_due) || was_withheld

@@ -68,14 +68,17 @@ reason subscribe(session_base& s, const mqtt::subscribe_entry& e, uint32_t id, r
   const core::filter_parts parts(text);
   const std::string_view filter = parts.filter.view();
   const proto::Limits& limits = s.node().limits();
-  if (!within_limits(filter, limits) || !withheld_group(e.filter).empty())
+  if (!within_limits(filter, limits) || withheld_filter::parse(e.filter))
     return reason::topic_filter_invalid;
   if (!promised.wildcard_available() && mqtt::has_wildcard(filter))
     return reason::wildcard_subscriptions_not_supported;
   if (!promised.shared_available() && !parts.group.empty())
     return reason::shared_subscriptions_not_supported;
   const auto& all = s.state().subscriptions();
-  if (all.size() >= limits.subscriptions_per_client_max() && !all.contains(e.filter)) {
+  const auto marks_another = [&all](const withheld_filter& f) { return all.contains(f.filter); };
+  const size_t most = limits.subscriptions_per_client_max();
+  if (all.size() >= most && !all.contains(e.filter) &&
+      all.size() - std::ranges::count_if(withheld_filters(s), marks_another) >= most) {
     log_refused_subscription(s, "limits.subscriptions_per_client_max");
     return reason::quota_exceeded;
   }

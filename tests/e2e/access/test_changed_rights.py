@@ -49,7 +49,7 @@ def leave_waiting(node, client_id):
 
 def expect_only_mine(node, client_id):
     c, present = connect(node, client_id, "u1")
-    assert not present, "it hears that it has to subscribe again"
+    assert present, "its other subscription is only suspended"
     assert c.take().payload == b"mine"
     c.expect_nothing()
     assert c.subscribe("t") == 0x87
@@ -68,7 +68,7 @@ def test_roles_come_into_force_for_connected_clients(make_node):
     assert reads_own.publish_acked("closed") < 0x80, "roles are not enforced"
     node.await_log("would_be_forbidden client_id=b")
     assert reload(node, {"anonymous": True, "roles": only_open}).returncode == 0
-    assert reads_all.expect_closed()[-1].reason == 0x87
+    node.await_log("messages_withheld client_id=a")
     assert reads_own.publish_acked("closed") == 0x87
 
 

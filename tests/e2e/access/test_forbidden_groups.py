@@ -12,6 +12,7 @@ from kit.node import await_equal
 from kit.cluster import Node
 from kit.deployment import POSTGRESQL, Deployment, deployments
 from kit.operator import reload, rewrite
+from kit.permissions import await_suspended
 from kit.postgresql_nodes import run_import
 from kit.releases import RELEASED, needs_released
 from kit.wire import Wire
@@ -89,10 +90,11 @@ def test_the_backlog_outlasts_a_typing_error(
     burst(p, jobs(range(1500)))  # more than a node on disk keeps in memory
     permit(node, permissions("job/#"))
     if not is_offline:
-        assert [c.expect_closed()[-1].reason for c in members] == [0x87, 0x87]
+        for name in ("a", "b"):
+            await_suspended(node, name, GROUP)
     members = [connect(node, name) for name in ("a", "b")]
     for c in members:
-        assert not c.connack.session_present
+        assert c.connack.session_present
         assert c.subscribe(GROUP, 1) == 0x87
     burst(p, jobs(range(1500, 1600)))
     p.publish_acked("news", "end")
@@ -104,9 +106,8 @@ def test_the_backlog_outlasts_a_typing_error(
         p = Wire.open(node.start().port, "p", 5)
     burst(p, jobs(range(1600, 1700)))
     permit(node, permissions())
-    if ending == "none":
-        assert [c.expect_closed()[-1].reason for c in members] == [0x98, 0x98]
-    members = [connect(node, name) for name in ("a", "b")]
+    if ending != "none":
+        members = [connect(node, name) for name in ("a", "b")]
     got = []
     while len(got) < 1700:
         taken = take_from_all(members, 1)
@@ -126,15 +127,19 @@ def test_a_single_member_keeps_what_was_in_flight(
     for _ in range(20):
         c.expect("publish")  # never acknowledged
     permit(node, permissions(mistake))
-    assert c.expect_closed()[-1].reason == 0x87
-    if mistake:
+    if not mistake:
+        assert c.expect_closed()[-1].reason == 0x87
+    else:
+        await_suspended(node, "a", GROUP)
         c = connect(node, "a")
         expect_no_job(c, p)
         c.go_offline()
     permit(node, permissions())
     c = connect(node, "a")
-    assert not c.connack.session_present
-    assert [int(c.take().payload) for _ in range(30)] == list(range(30))
+    assert c.connack.session_present == bool(mistake)
+    got = [int(c.take().payload) for _ in range(30)]
+    # A member that stays connected returns what it has received later than the rest.
+    assert got == list(range(30)) or (mistake and got == [*range(20, 30), *range(20)])
 
 
 def test_messages_that_arrive_during_the_reload_are_kept(deploy: Deployment) -> None:
@@ -145,8 +150,8 @@ def test_messages_that_arrive_during_the_reload_are_kept(deploy: Deployment) -> 
         members[0].expect("publish")
         permit(node, permissions("job/#"))
         sending.result()
-    for c in members:
-        c.expect_closed()
+    for name in ("a", "b"):
+        await_suspended(node, name, GROUP)
     permit(node, permissions())
     assert numbers_of([connect(node, name) for name in ("a", "b")], 4000) == list(range(4000))
 
@@ -157,7 +162,7 @@ def test_the_other_members_get_everything(deploy: Deployment, strategy: str) -> 
     c = join(node, "a")
     burst(p, jobs(range(100)))
     permit(node, permissions("job/#"))
-    c.expect_closed()
+    await_suspended(node, "a", GROUP)
     c = connect(node, "a")
     other = join(node, "b", "other", expiry=0)
     burst(p, jobs(range(100, 200)))
@@ -177,7 +182,7 @@ def test_a_forbidden_group_ends_with_its_members(deploy: Deployment, how: str) -
     c = join(node, "a")
     burst(p, jobs(range(100)))
     permit(node, permissions("job/#"))
-    c.expect_closed()
+    await_suspended(node, "a", GROUP)
     c = connect(node, "a")
     await_equal(lambda: groups(node), [100])
     if how == "unsubscribe":
@@ -214,7 +219,7 @@ def test_a_connected_withheld_member_counts_as_offline(deploy: Deployment) -> No
     c = join(node, "a")
     burst(p, jobs(range(100)))
     permit(node, permissions("job/#"))
-    c.expect_closed()
+    await_suspended(node, "a", GROUP)
     c = connect(node, "a")
     await_equal(lambda: groups(node), [100])
     path = "/api/v1/shares/g?filter=jobs/%23"
@@ -238,7 +243,7 @@ def test_a_member_that_may_still_read_the_topic_gets_nothing(
     access["roles"][1]["topics"][0] = {"filter": GROUP, "allow": "subscribe"}
     permit(node, access)
     if not is_offline:
-        c.expect_closed()
+        await_suspended(node, "a", GROUP)
     c = connect(node, "a")
     burst(p, jobs(range(1500, 1600)))
     expect_no_job(c, p)
@@ -256,7 +261,9 @@ def test_an_import_keeps_a_withheld_member(
     c = join(old, "a")
     burst(Wire.open(old.port, "p", 5), jobs(range(100)))
     permit(old, permissions("job/#"))
-    c.expect_closed()
+    await_suspended(old, "a", GROUP)
+    c.go_offline()
+    connect(old, "a")
     await_equal(lambda: groups(old), [100])
     old.stop()
     new = deploy.single({"access": permissions()}, start=False)
@@ -284,13 +291,14 @@ def test_a_member_moves_between_nodes_during_a_rolling_reload(
     c = join(near, "a")
     burst(p, jobs(range(100)))
     permit(near, permissions("job/#"))
-    c.expect_closed()
+    await_suspended(near, "a", GROUP)
+    c.go_offline()
     burst(p, jobs(range(100, 200)))
     c = connect(far, "a")  # which still allows it
     assert numbers_of([c], 200) == list(range(200))
     c.ping()
     permit(far, permissions("job/#"))
-    c.expect_closed()
+    await_suspended(far, "a", GROUP)
     burst(p, jobs(range(200, 300)))
     for node in (far, near):
         c = connect(node, "a")
@@ -316,7 +324,7 @@ def test_the_last_release_deals_nothing_to_a_withheld_member(
     p = Wire.open(old.port, "p", 5)
     c = join(new, "a")
     permit(new, permissions("job/#"))
-    c.expect_closed()
+    await_suspended(new, "a", GROUP)
     c = connect(new, "a")
     other = join(old, "b", "other")
     burst(p, jobs(range(100)))
@@ -329,13 +337,12 @@ def test_a_withheld_member_rejoins_after_a_downgrade(deploy: Deployment) -> None
     node, p = start(deploy)
     c = join(node, "a")
     permit(node, permissions("job/#"))
-    c.expect_closed()
+    await_suspended(node, "a", GROUP)
     node.stop()
     node.binary = RELEASED
     rewrite(node, access=permissions())
     p = Wire.open(node.start().port, "p", 5)
     c = join(node, "a")
-    assert not c.connack.session_present
     c.go_offline()
     burst(p, jobs(range(100)))
     c = connect(node, "a")

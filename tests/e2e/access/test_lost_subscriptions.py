@@ -11,7 +11,7 @@ from kit import wire
 from kit.bursts import before_end, burst, numbered
 from kit.node import await_equal
 from kit.operator import reload, rewrite
-from kit.permissions import access
+from kit.permissions import access, await_suspended
 from kit.wire import Wire
 
 pytestmark = pytest.mark.dunlin
@@ -249,9 +249,12 @@ def until_end(client, topic):
 @pytest.mark.parametrize("crashes", [False, True])
 def test_a_mistake_in_a_role_that_is_corrected_before_the_client_returns(deploy, crashes):
     node, c, p, sent = with_two_queued_topics(deploy, 400)
-    lose_login(node, c, permissions("kept", "rom"))
-    await_equal(lambda: held(node), (2, 800))
-    p.publish_acked("room", "forbidden")
+    permit(node, permissions("kept", "rom"))
+    await_suspended(node, "phone", "room")
+    c.go_offline()
+    await_equal(lambda: held(node), (3, 800))
+    sent.append(("room", "meanwhile"))
+    p.publish_acked(*sent[-1])
     if crashes:
         if deploy.database:
             owned = "SELECT count(node) FROM dunlin.session WHERE stored"
@@ -260,7 +263,7 @@ def test_a_mistake_in_a_role_that_is_corrected_before_the_client_returns(deploy,
         node.start()
     permit(node, permissions("#"))
     c = phone(node)
-    assert not c.connack.session_present
+    assert c.connack.session_present
     assert until_end(c, "kept") == sent
     assert purges(node) == []
 
@@ -272,11 +275,12 @@ def test_other_messages_pass_those_that_a_reload_withholds(deploy, is_offline):
         c.go_offline()
         permit(node, permissions("kept", "rom"))
     else:
-        lose_login(node, c, permissions("kept", "rom"))
+        permit(node, permissions("kept", "rom"))
+        await_suspended(node, "phone", "room")
     c = phone(node)
-    assert not c.connack.session_present
-    assert c.subscribe("room", 1) == 0x87
-    p.publish_acked("room", "forbidden")
+    assert c.connack.session_present
+    c.send(wire.subscribe(1, [("room", 1)], 5))
+    p.publish_acked("room", "meanwhile")
     assert received(c, p, "kept") == sent[1::2]
     c.go_offline()
     node.stop()
@@ -284,11 +288,8 @@ def test_other_messages_pass_those_that_a_reload_withholds(deploy, is_offline):
     assert received(c, p, "kept") == []
 
     permit(node, permissions("#"))
-    assert c.expect_closed()[-1].reason == 0x98
-    c = phone(node)
-    assert not c.connack.session_present
-    assert received(c, p, "kept") == sent[::2]
-    await_equal(lambda: held(node), (1, 0))
+    assert received(c, p, "room") == [*sent[::2], ("room", "meanwhile")]
+    await_equal(lambda: held(node), (2, 0))
 
 
 def passing_a_long_queue(deploy, count):
@@ -319,16 +320,12 @@ def test_withheld_messages_stay_in_the_store_while_their_client_is_connected(dep
     node, c, withheld = passing_a_long_queue(deploy, count)
     if ending == "none":
         permit(node, permissions("#"))
-        assert c.expect_closed()[-1].reason == 0x98
     else:
         await_equal(lambda: stored_messages(deploy, node), len(withheld))
         Wire.open(node.port, "p", 5).publish_acked("nobody", retain=True)  # a sync
         getattr(node, ending)()
         node.config["access"] = permissions("#")
-        node.start()
-    c = phone(node)
-    assert not c.connack.session_present
-    c.subscribe("room", 1)
+        c = phone(node.start())
     assert received(c, Wire.open(node.port, "p", 5), "room") == withheld
     await_equal(lambda: stored_messages(deploy, node), 0)
     assert purges(node) == []
@@ -389,7 +386,7 @@ def test_a_crash_repeats_no_withheld_message_of_qos_2(deploy):
 def test_withheld_messages_end_with_their_session(deploy):
     node, c, withheld = passing_a_long_queue(deploy, 20_000)
     c.go_offline()
-    await_equal(lambda: held(node), (2, len(withheld)))
+    await_equal(lambda: held(node), (3, len(withheld)))
     c = phone(node)
     assert received(c, Wire.open(node.port, "p", 5), "kept") == []
     Wire.open(node.port, "phone", 5, user="u1", password="pw")
@@ -401,11 +398,8 @@ def test_a_client_that_keeps_reconnecting_loses_no_withheld_message(deploy):
     for _ in range(8):
         c = phone(node)
     permit(node, permissions("#"))
-    c.expect_closed()
-    c = phone(node)
-    c.subscribe("room", 1)
     got = received(c, Wire.open(node.port, "p", 5), "room")
-    assert sorted(m for m in got if m[0] == "room") == sorted(withheld)
+    assert [m for m in got if m[0] == "room"] == withheld
 
 
 def test_withheld_messages_do_not_fill_a_capped_queue(deploy):

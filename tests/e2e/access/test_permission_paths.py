@@ -18,6 +18,7 @@ from kit.permissions import (
     OPEN,
     OWN,
     add_identity,
+    await_suspended,
     call,
     change,
     connack,
@@ -150,7 +151,7 @@ def test_a_queue_is_checked_against_the_present_permissions(node, how):
         ann.disconnect()
     forbid_news(node)
     if how in ("stop", "kill"):
-        assert is_thrown_out(ann)
+        await_suspended(node, "ann", "news/#")
         node.stop() if how == "stop" else node.kill9()
         back = user(node.start(), "back")
     back.publish_acked("home/ann/last")
@@ -158,7 +159,7 @@ def test_a_queue_is_checked_against_the_present_permissions(node, how):
         ann.ack("puback", first.pid)
     else:
         ann = user(node, "ann", **KEPT)
-        assert ann.connack.session_present == (how == "unsubscribe")
+        assert ann.connack.session_present
     assert topics_until(ann, "home/ann/last") == []
 
 

@@ -25,6 +25,7 @@ from kit.permissions import (
     CONFIG,
     KEPT,
     OPEN,
+    await_suspended,
     call,
     change,
     connack,
@@ -204,13 +205,15 @@ def test_a_group_gets_the_messages_of_a_member_that_loses_its_permission(deploy,
     else:
         one.disconnect()
         wait_until(lambda: not call(node, "GET", "/clients/one/online")["online"], what="offline")
-    if how != "offline":
+    if how == "role":  # it stays connected, and may still acknowledge them
+        await_suspended(node, "one", "$share/g/jobs")
+    elif how != "offline":
         assert is_thrown_out(one)
         assert {int(two.take().payload) for _ in range(10)} == set(range(10))
     call(node, "POST", "/users", {"name": "one", "secret": "pw"})
     one = user(node, "one", **KEPT)
     assert one.subscribe("home/one/marker", 1) == 1
-    if how == "offline":
+    if how in ("offline", "role"):
         assert {int(two.take().payload) for _ in range(10)} == set(range(10))
     assert sender.publish_acked("home/one/marker") == 0
     assert one.take().topic == "home/one/marker"

@@ -6,6 +6,7 @@ import json
 import time
 
 from kit import wire
+from kit.node import await_equal
 from kit.operator import reload, rewrite
 from kit.wire import Wire
 
@@ -84,6 +85,16 @@ def connack(node, client_id, **login):
     c = Wire(node.port, 5)
     c.send(wire.connect(client_id, 5, **login))
     return c.expect("connack").reason
+
+
+def await_suspended(node, client_id, *filters):
+    """Exactly these subscriptions of the session are suspended."""
+
+    def suspended():
+        listed = [f["filter"] for f in call(node, "GET", f"/clients/{client_id}")["filters"]]
+        return sorted(f.split("/", 2)[2] for f in listed if f.startswith("$withheld/"))
+
+    await_equal(suspended, sorted(filters))
 
 
 def is_thrown_out(client):

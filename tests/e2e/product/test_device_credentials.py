@@ -14,7 +14,7 @@ from kit.device_credentials import sign
 from kit.node import free_ports, merge, wait_until
 from kit.operator import dunlin, reload, rewrite
 from kit.permissions import ADMIN, KEPT, KEY, SECRET, call, change, connack, signature_login
-from kit.permissions import is_thrown_out, is_thrown_out_for_subscribing, will_to
+from kit.permissions import await_suspended, is_thrown_out, is_thrown_out_for_subscribing, will_to
 from kit.product import act
 from kit.releases import RELEASED, needs_released
 from kit.wire import Wire
@@ -96,7 +96,7 @@ def test_one_key_confines_the_credentials_of_the_sdk(deploy):
     assert spy.subscribe("home/#", 1) == 1
     for node in nodes:
         change(node, "product", device_role="own")
-    assert is_thrown_out(spy)
+    await_suspended(far, LOCK, "home/#")
 
     assert may_publish(far, lock, f"home/{LOCK}/state")
     for topic in (f"home/p2p/{OTHER}", f"home/{OTHER}/state", f"private/{LOCK}/state"):

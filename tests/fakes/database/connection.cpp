@@ -97,6 +97,9 @@ class database_connection::store final : public inbox::shared_store {
   void set_aside(const std::vector<inbox::withheld_chunk>&, reply<bool>) override {
     DUNLIN_INVARIANT(false);  // no simulation changes a role
   }
+  void return_aside(const inbox::return_request&, reply<inbox::return_result>) override {
+    DUNLIN_INVARIANT(false);
+  }
   void return_held(const inbox::absent_member& m, reply<int64_t> done) override {
     write(sessions, std::move(done), [m](tables& t, int32_t) { return t.return_held(m); });
   }

@@ -122,6 +122,9 @@ void kept_messages::claim_delayed() {
   // They must find the subscribers on all nodes.
   const bool wants_more = !co_.node().starting && !co_.node().draining;
   if (!wants_more && claimed_.empty()) return;
+  if (wants_more && claimed_.empty() && retry_denied()) return;
+  const bool takes_more = wants_more && to_retry_ == 0 &&
+                          (denied_.empty() || rights_version_ == co_.node().rights_version.load());
   publishing_ = true;
   ++co_.node().inboxes->unfinished;
   const auto claimed = [this](std::vector<int64_t> ids) {
@@ -134,32 +137,66 @@ void kept_messages::claim_delayed() {
     co_.store().load_delayed(
         claimed_, co_.reply<std::vector<std::string>>([this](const auto& all) { publish(all); }));
   };
-  co_.store().claim_delayed(std::exchange(claimed_, {}), wants_more,
+  co_.store().claim_delayed(std::exchange(claimed_, {}), takes_more,
                             co_.reply<std::vector<int64_t>>(claimed));
 }
 
 void kept_messages::publish(const std::vector<std::string>& messages) {
-  router& r = router::of_this_thread();
-  auto& counters = co_.home().count();
   responses_due_ = 1;
-  for (const std::string& packed : messages) {
-    core::publisher from;
-    mqtt::message_ptr msg = unpack_published(packed, co_.store().wall_clock_offset_ms(), from);
-    counters.delayed_published.add();
-    if (!msg || msg->expired(co_.home().now_ms())) {
-      counters.published.add();
-      counters.expired.add();
-      continue;
-    }
-    if (!co_.node().allows_delayed(from, *msg)) {
-      counters.published.add();
-      counters.refused.add();
-      continue;
-    }
-    r.add(co_.node(), {.msg = std::move(msg), .was_delayed = true});
-    responses_due_ += r.send_all(co_, co_.node(), 0, from);
+  std::vector<int64_t> ids = std::exchange(claimed_, {});
+  // Another node has published some, so this one was expelled, and its claims have ended.
+  if (ids.size() != messages.size()) claimed_ = std::exchange(ids, {});
+  for (size_t i = 0; i < messages.size(); ++i) {
+    core::delayed::entry e;
+    e.msg = unpack_published(messages[i], co_.store().wall_clock_offset_ms(), e.publisher);
+    publish_or_hold(ids.empty() ? 0 : ids[i], std::move(e));
   }
   accepted_by_receiver();
+}
+
+// An `id` of 0 is unknown.
+void kept_messages::publish_or_hold(int64_t id, core::delayed::entry e) {
+  auto& counters = co_.home().count();
+  const uint64_t now_ms = co_.home().now_ms();
+  const bool has_expired = !e.msg || e.msg->expired(now_ms);
+  const auto verdict =
+      has_expired ? core::author_verdict::drop : co_.node().check_delayed(e, now_ms);
+  if (verdict == core::author_verdict::wait && id != 0) {
+    if (e.denied_until_ms == 0) e.denied_until_ms = now_ms + core::denied_wait_ms;
+    denied_.emplace_back(id, std::move(e));
+    return;
+  }
+  if (id != 0) claimed_.push_back(id);
+  counters.delayed_published.add();
+  if (verdict != core::author_verdict::publish) {
+    counters.published.add();
+    (has_expired ? counters.expired : counters.refused).add();
+    return;
+  }
+  router& r = router::of_this_thread();
+  r.add(co_.node(), {.msg = std::move(e.msg), .was_delayed = true});
+  responses_due_ += r.send_all(co_, co_.node(), 0, e.publisher);
+}
+
+// False: none has to be checked again.
+bool kept_messages::retry_denied() {
+  constexpr size_t retries_max = 1000;
+  const uint64_t version = co_.node().rights_version.load();
+  if (to_retry_ == 0 && !denied_.empty() &&
+      (version != rights_version_ || denied_.front().second.denied_until_ms <= co_.home().now_ms()))
+    to_retry_ = denied_.size();
+  if (to_retry_ == denied_.size()) rights_version_ = version;
+  if (to_retry_ == 0) return false;
+  publishing_ = true;
+  ++co_.node().inboxes->unfinished;
+  responses_due_ = 1;
+  for (; to_retry_ > 0 && claimed_.size() < retries_max; --to_retry_) {
+    auto [id, e] = std::move(denied_.front());
+    denied_.pop_front();
+    publish_or_hold(id, std::move(e));
+  }
+  accepted_by_receiver();
+  return true;
 }
 
 void kept_messages::accepted_by_receiver() {

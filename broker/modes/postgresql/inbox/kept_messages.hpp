@@ -5,12 +5,14 @@
 // written. So a retained message survives all nodes, and crosses a partition between them.
 //
 // A delayed message is only in the database. When it is due, one node claims and publishes it.
+// One that waits for its permission stays claimed, and the node has a copy.
 #pragma once
 
 #include <absl/container/btree_map.h>
 
 #include <deque>
 #include <functional>
+#include <utility>
 #include <vector>
 
 #include "broker/modes/postgresql/inbox/coordinator.hpp"
@@ -46,6 +48,8 @@ class kept_messages {
   void give_to_shards(const std::vector<mqtt::message_ptr>& committed);
   void claim_delayed();
   void publish(const std::vector<std::string>& messages);
+  void publish_or_hold(int64_t id, core::delayed::entry e);
+  bool retry_denied();
 
   coordinator& co_;
   std::deque<batch> batches_;
@@ -54,6 +58,10 @@ class kept_messages {
   int64_t retained_version_ = 0;
   postgresql::due_work::version loaded_;  // as reported before the last complete load
   std::vector<int64_t> claimed_;          // delayed messages; the next claim deletes them
+  // Those that wait for their permission, in their order. The first `to_retry_` are checked again.
+  std::deque<std::pair<int64_t, core::delayed::entry>> denied_;
+  size_t to_retry_ = 0;
+  uint64_t rights_version_ = 0;
   uint32_t responses_due_ = 0;
   uint64_t next_poll_ms_ = 0;
 };

@@ -80,6 +80,11 @@ struct request_server {
   void operator()(requests::set_aside& r) const {
     co.aside().write(std::move(r.what), reply_with(events::stored_aside{}));
   }
+  void operator()(const requests::return_aside& r) const {
+    co.aside().put_back(r.what, [*this](const return_result& result) {
+      reply_with(events::aside_returned{result})();
+    });
+  }
   void operator()(requests::await_lease) const { co.when_leased(reply_with(events::leased{})); }
 
   void operator()(const requests::flush_session& r) const {

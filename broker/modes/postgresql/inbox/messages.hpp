@@ -10,6 +10,7 @@
 //   fetch_chunks -->     <-- fetched
 //   report_progress -->  <-- progress_committed, if it was urgent
 //   set_aside -->        <-- stored_aside
+//   return_aside -->     <-- aside_returned
 //   write_in_order -->   <-- the event that the request names
 //   flush_peers -->      <-- peers_flushed
 //   await_lease -->      <-- leased
@@ -45,6 +46,9 @@ struct progress_committed {
   progress done;
 };
 struct stored_aside {};
+struct aside_returned {
+  return_result result;
+};
 // The messages of every node find the subscriptions.
 struct subscriptions_effective {};
 // The shards of this node have every retained message that is in the inbox before this position.
@@ -79,10 +83,10 @@ struct connection_ended {};
 using session_event =
     std::variant<events::registered, events::revoked, events::leased, events::announced,
                  events::fetched, events::progress_committed, events::stored_aside,
-                 events::subscriptions_effective, events::peers_flushed, events::flushed,
-                 events::receipt_deleted, events::refusals_stored, events::retained_page_stored,
-                 events::qos0_may_follow, events::will_may_follow, events::retained_read,
-                 events::round_due, events::connection_ended>;
+                 events::aside_returned, events::subscriptions_effective, events::peers_flushed,
+                 events::flushed, events::receipt_deleted, events::refusals_stored,
+                 events::retained_page_stored, events::qos0_may_follow, events::will_may_follow,
+                 events::retained_read, events::round_due, events::connection_ended>;
 
 // From any thread. A session that has ended ignores it.
 void to_session(const session_actor& who, session_event e);
@@ -142,6 +146,9 @@ struct report_progress {
 struct set_aside {
   withheld_chunk what;
 };
+struct return_aside {
+  return_request what;
+};
 struct await_lease {};
 // Awaits all writes of the session.
 struct flush_session {
@@ -166,8 +173,9 @@ struct release_session {
 using session_request =
     std::variant<requests::write_in_order, requests::change_subscriptions, requests::join_group,
                  requests::offer_room, requests::fetch_chunks, requests::report_progress,
-                 requests::set_aside, requests::flush_peers, requests::await_lease,
-                 requests::flush_session, requests::note_leaving, requests::release_session>;
+                 requests::set_aside, requests::return_aside, requests::flush_peers,
+                 requests::await_lease, requests::flush_session, requests::note_leaving,
+                 requests::release_session>;
 
 struct service;
 void to_coordinator(const service& shared, const session_actor& from, session_request r);

@@ -119,7 +119,17 @@ class inbox_storage final : public session_storage {
   }
   bool set_aside(client_host& s, const core::delivery& d) override {
     session_link::of(s)->set_aside(d);
-    return true;  // the release returns them
+    return true;
+  }
+  void return_set_aside(client_host& s) override {
+    // Otherwise the release does it, which does not know how far the retransmissions have come.
+    if (s.connection() || has_retransmissions(s)) session_link::of(s)->return_aside();
+  }
+  bool takes_long_queue(session_base& s, const amount& length) const override {
+    return length.bytes < shared_.limits(s.node().in_force()).space_max / 2;
+  }
+  bool has_retransmissions(session_base& s) const override {
+    return session_link::of(s)->inbox_cursor().has_retransmissions();
   }
   bool purge(client_host&, const topic_filter&) override { return true; }  // the release does it
   void progress(session_base& s, core::tally&) override { session_link::of(s)->report(); }

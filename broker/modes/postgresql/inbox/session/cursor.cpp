@@ -32,6 +32,7 @@ bool cursor::has_room() const {
 void cursor::announce(const chunk& c, int64_t offset_ms) {
   next_ = std::max(next_, c.last);
   if (c.last <= fetched_) return;
+  if (c.last <= moved_end_) return;
   if (c.last - c.count == fetched_ && has_room())
     add(c, offset_ms);
   else if (c.count == 0 || copies_bytes_ >= copies_bytes_max)
@@ -76,6 +77,21 @@ void cursor::fetch_again() {
     extents_.pop_front();
     if (e.last <= fetched_) extents_.push_back(e);
   }
+}
+
+void cursor::note_moved(uint64_t cut, uint64_t next) {
+  // The front part of a chunk that was cut keeps its size, unless it is acknowledged and gone.
+  for (size_t i = 0; i < extents_.size() && cut == position() && cut > acked(); ++i) {
+    extent& e = extents_[i];
+    if (e.last <= cut || e.last - e.count >= cut) continue;
+    e.count -= static_cast<uint32_t>(e.last - cut);
+    e.last = cut;
+  }
+  moved_end_ = next;
+  next_ = std::max(next_, next);
+  copies_.clear();
+  copies_bytes_ = 0;
+  fetch_again();
 }
 
 void cursor::add(const chunk& c, int64_t offset_ms) {
@@ -186,6 +202,7 @@ void cursor::note_share(uint32_t share, const core::outgoing& to_client) {
 void cursor::offer(core::delivery&& d, core::outgoing& to_client, const policy& p, std::string& out,
                    core::tally& t) {
   const uint32_t share = std::exchange(d.share, 0);  // the database gives it back to its group
+  d.of_group = share != 0;
   const uint64_t sequence = to_client.end_sequence(), lost = t.expired + t.refused + t.too_large;
   to_client.observe(d);
   to_client.offer(std::move(d), {}, p.now_ms, &out, true, t);
@@ -220,6 +237,7 @@ void cursor::send_one(entry e, core::outgoing& to_client, const policy& p, std::
   } else if (was_sent) {
     ++t.queued;
     const uint32_t share = std::exchange(e.what.share, 0);
+    e.what.of_group = share != 0;
     to_client.restore(std::move(e.what), stage::published, true);
     if (share) note_share(share, to_client);
     to_client.pump(p.now_ms, out, ~size_t{0}, t);

@@ -53,6 +53,8 @@ class cursor {
   void stop_awaiting_copies() { fetch_end_ = next_; }
   // The database has removed unsent messages: forgets what has been fetched.
   void fetch_again();
+  // The database has cut the inbox, and moved the rest so that it ends at `next`.
+  void note_moved(uint64_t cut, uint64_t next);
   // It fetches while it holds less than so many pages (store.hpp).
   void set_pages(uint32_t pages) { pages_ = pages; }
   uint32_t pages() const { return pages_; }
@@ -184,6 +186,7 @@ class cursor {
   uint64_t next_;                          // as far as this node knows
   uint64_t fetched_;                       // the end of buffer_
   uint64_t fetch_end_;                     // no copy is awaited before it
+  uint64_t moved_end_ = 0;                 // copies before it are outdated
   std::optional<uint64_t> next_at_fetch_;  // while one is under way
   core::ring<entry> buffer_;
   size_t buffer_bytes_ = 0;

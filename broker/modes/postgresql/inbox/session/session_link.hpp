@@ -44,6 +44,7 @@ class session_link final : public session_hook, private subscription_rounds::eff
   void on(const events::fetched& e);
   void on(const events::progress_committed& e);
   void on(events::stored_aside);
+  void on(const events::aside_returned& e);
   void on(events::subscriptions_effective);
   void on(events::peers_flushed e);
   void on(events::flushed);
@@ -73,6 +74,7 @@ class session_link final : public session_hook, private subscription_rounds::eff
   const cursor& inbox_cursor() const { return cursor_; }
   void keep_only(session_storage::topic_filter f) { cursor_.keep_only(std::move(f)); }
   void set_aside(const core::delivery& d);  // which the cursor has just passed on
+  void return_aside();
   void refill();
   void report();
 
@@ -152,6 +154,7 @@ class session_link final : public session_hook, private subscription_rounds::eff
   bool awaits_lease_ = false, awaits_peers_ = false, refilling_ = false, passes_response_ = false;
   bool row_has_will_ = false, was_member_ = false, has_left_group_ = false;
   bool awaits_purge_ = false, lost_subscription_at_connect_ = false;
+  bool return_is_due_ = false;    // when aside_writes_ is 0
   bool awaits_copies_ = false;    // until check_waits()
   bool is_discarded_ = false;     // its connection was closed before the CONNACK
   uint32_t groups_to_leave_ = 0;  // in rounds_

@@ -77,8 +77,25 @@ void session_link::write_aside() {
   aside_.reset();
 }
 
+// It counts as a write, so nothing is sent or reported until the positions are known again.
+void session_link::return_aside() {
+  if (aside_) write_aside();
+  return_is_due_ = aside_writes_ > 0;
+  if (return_is_due_) return;
+  ++aside_writes_;
+  request(requests::return_aside{
+      {granted_, cursor_.acked(), cursor_.position(), cursor_.first_unsent()}});
+}
+
+void session_link::on(const events::aside_returned& e) {
+  cursor_.note_moved(e.result.cut, e.result.next);
+  return_is_due_ = return_is_due_ || e.result.has_more;
+  on(events::stored_aside{});
+}
+
 void session_link::on(events::stored_aside) {
   --aside_writes_;
+  if (return_is_due_) return_aside();
   report();
   inbox_changed();
   release_if_done();

@@ -316,6 +316,16 @@ struct withheld_chunk {
   int64_t expires_ms = 0;
   std::string messages = {};
 };
+// Puts those messages ahead of the ones from `position` on, which get new positions. If a former
+// connection may have sent one of them at QoS 2, only those from `unsent` on move.
+struct return_request {
+  grant of = {};
+  uint64_t acked = 0, position = 0, unsent = 0;
+};
+struct return_result {
+  uint64_t cut = 0, next = 0;  // where it has cut the inbox, and its end
+  bool has_more = false;
+};
 struct fetch_request {
   int64_t queue = 0;
   uint64_t from = 0;   // the first position wanted
@@ -444,6 +454,7 @@ class shared_store {
   virtual void match(match_request r, reply<match_result> done) = 0;
   virtual void append(std::shared_ptr<const append_request> r, reply<append_result> done) = 0;
   virtual void set_aside(const std::vector<withheld_chunk>& all, reply<bool> done) = 0;
+  virtual void return_aside(const return_request& r, reply<return_result> done) = 0;
   virtual void poll(poll_request r, reply<poll_result> done) = 0;
   virtual void take(std::vector<take_request> all, queue_limits limits,
                     reply<std::vector<take_result>> done) = 0;

@@ -9,8 +9,22 @@ void aside_writer::write(withheld_chunk what, std::function<void()> committed) {
   waiting_.push_back({std::move(what), std::move(committed)});
 }
 
+void aside_writer::put_back(const return_request& r,
+                            std::function<void(const return_result&)> done) {
+  returns_.emplace_back(r, std::move(done));
+}
+
 void aside_writer::flush() {
   constexpr size_t chunks_max = 1000, bytes_max = 1 << 20;
+  if (!is_returning_ && !returns_.empty()) {
+    is_returning_ = true;
+    const auto returned = [this](const return_result& result) {
+      returns_.front().second(result);
+      returns_.pop_front();
+      is_returning_ = false;
+    };
+    co_.store().return_aside(returns_.front().first, co_.reply<return_result>(returned));
+  }
   if (is_writing_ || waiting_.empty()) return;
   std::vector<withheld_chunk> all;
   std::vector<std::function<void()>> replies;

@@ -1,9 +1,10 @@
-// Stores the chunks that sessions set aside, in one call at a time. A reload can concern a whole
-// fleet, and the claims of other clients share the connection.
+// Stores the chunks that sessions set aside, and returns them, in one call at a time. A reload can
+// concern a whole fleet, and the claims of other clients share the connection.
 #pragma once
 
 #include <deque>
 #include <functional>
+#include <utility>
 
 #include "broker/modes/postgresql/inbox/coordinator.hpp"
 
@@ -14,6 +15,7 @@ class aside_writer {
   explicit aside_writer(coordinator& c) : co_(c) {}
 
   void write(withheld_chunk what, std::function<void()> committed);
+  void put_back(const return_request& r, std::function<void(const return_result&)> done);
   void flush();
 
  private:
@@ -24,7 +26,8 @@ class aside_writer {
 
   coordinator& co_;
   std::deque<request> waiting_;
-  bool is_writing_ = false;
+  std::deque<std::pair<return_request, std::function<void(const return_result&)>>> returns_;
+  bool is_writing_ = false, is_returning_ = false;
 };
 
 }  // namespace dunlin::inbox

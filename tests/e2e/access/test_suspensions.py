@@ -1,0 +1,228 @@
+"""A reload forbids a subscription or a delayed message, and the next one allows it again."""
+
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from kit.bursts import before_end, burst, numbered
+from kit.deployment import POSTGRESQL, deployments
+from kit.node import await_equal, wait_until
+from kit.operator import dunlin
+from kit.permissions import access, await_suspended, change
+from kit.releases import RELEASED, needs_released
+from kit.wire import Wire
+
+pytestmark = pytest.mark.dunlin
+
+
+def rights(*topics):
+    of_users = access("kept", *topics)
+    anonymous = {"name": "anonymous", "client_id": "any", "topics": [{"filter": "#"}]}
+    return of_users | {"anonymous": True, "roles": [*of_users["roles"], anonymous]}
+
+
+def permit(node, *topics):
+    change(node, "access", **rights(*topics))
+
+
+def connect(node, client_id="c", expiry=600):
+    props = {"session_expiry": expiry}
+    return Wire.open(node.port, client_id, 5, clean=False, props=props, user="u1", password="pw")
+
+
+def suspend(deploy, filters=("room/#", "kept"), expiry=600, left=(), **config):
+    """The first filter is suspended."""
+    node = deploy.single({"access": rights("room/#")} | config)
+    c = connect(node, expiry=expiry)
+    for topic_filter in filters:
+        assert c.subscribe(topic_filter, 1) == 1
+    permit(node, *left)
+    await_suspended(node, "c", filters[0])
+    return node, c, Wire.open(node.port, "p", 5)
+
+
+def received(c, p, topic):
+    p.publish_acked(topic, "end")
+    return [(m.topic, m.payload.decode()) for m in before_end(c)]
+
+
+def is_named(node):
+    return "subscription room/# of client c is suspended" in str(dunlin(node, "status"))
+
+
+@pytest.mark.parametrize("expiry", [600, 0], ids=["persistent", "clean"])
+def test_a_connected_client_does_nothing_and_gets_its_messages(deploy, expiry):
+    node, c, p = suspend(deploy, expiry=expiry, left=["room/a"])
+    missed = list(numbered("room/a", 20))
+    burst(p, [*missed, ("room/p2p/c", "direct")])
+    assert c.take().payload == b"direct"
+    assert c.subscribe("room/#", 1) == 0x87
+    assert received(c, p, "kept") == []
+    assert is_named(node)
+    permit(node, "room/#")
+    await_suspended(node, "c")
+    assert received(c, p, "room/a") == (missed if expiry else [])
+    assert not is_named(node)
+
+
+def test_the_order_lasts_while_messages_keep_coming(deploy):
+    node, c, p = suspend(deploy)
+    sent = list(numbered("room/a", 12_000))
+    burst(p, sent[:6000])
+    for _ in range(3):
+        c = connect(node)
+    with ThreadPoolExecutor(1) as pool:
+        sending = pool.submit(burst, p, [*sent[6000:], ("room/a", "end")])
+        permit(node, "room/#")
+        assert [(m.topic, m.payload.decode()) for m in before_end(c)] == sent
+        sending.result()
+
+
+def test_the_order_outlasts_a_crash(deploy):
+    node, c, p = suspend(deploy)
+    sent = list(numbered("room/a", 30))
+    burst(p, sent[:20])
+    assert received(c, p, "kept") == []
+    p.publish_acked("nobody", retain=True)  # a sync
+    node.kill9()
+    p = Wire.open(node.start().port, "p", 5)
+    burst(p, sent[20:])
+    permit(node, "room/#")
+    c = connect(node)
+    got = {}
+    while len(got) < len(sent):
+        if (m := c.take()).topic == "room/a":
+            got[m.topic, m.payload.decode()] = True
+    assert list(got) == sent
+
+
+def test_a_permission_for_a_group_does_not_open_the_topic(deploy):
+    group = "$share/g/room/#"
+    node = deploy.single({"access": rights("room/#")})
+    c, p = connect(node), Wire.open(node.port, "p", 5)
+    assert [c.subscribe(f, 1) for f in ("room/#", group)] == [1, 1]
+    only_group = rights()
+    for role in only_group["roles"]:
+        role["topics"].append({"filter": group, "allow": "subscribe"})
+    change(node, "access", **only_group)
+    await_suspended(node, "c", "room/#")
+    p.publish_acked("room/a", "once")
+    assert c.take().payload == b"once"
+    c.expect_nothing()
+
+
+def test_a_clean_member_is_passed_over_and_rejoins(deploy):
+    node, c, p = suspend(deploy, ["$share/g/room/#", "kept"], expiry=0)
+    other = Wire.open(node.port, "other", 5)
+    other.subscribe("$share/g/room/#", 1)
+    jobs = list(numbered("room/a", 10))
+    burst(p, jobs)
+    assert received(other, p, "room/a") == jobs
+    assert received(c, p, "kept") == []
+    other.unsubscribe("$share/g/room/#")
+    permit(node, "room/#")
+    await_suspended(node, "c")
+    c.subscribe("kept", 1)  # its SUBACK follows the change of the group
+    assert received(c, p, "room/a") == []
+
+
+def test_half_of_a_queue_ends_it_beside_a_permitted_subscription(deploy):
+    node, c, p = suspend(deploy, limits={"queue_messages_max": 100})
+    for topic, payload in numbered("room/a", 51):
+        p.publish_acked(topic, payload)
+    assert c.expect_closed()[-1].reason == 0x87
+    permit(node, "room/#")
+    c = connect(node)
+    assert not c.connack.session_present
+    assert received(c, p, "kept") == []
+
+
+def test_alone_it_may_fill_the_queue(deploy):
+    node, c, p = suspend(deploy, ["room/#"], limits={"queue_messages_max": 100})
+    for topic, payload in [*numbered("room/a", 120), ("room/p2p/c", "direct")]:
+        p.publish_acked(topic, payload)
+    await_equal(lambda: node.api.metrics()["dunlin_messages_refused_total", ()], 120)
+    assert c.take().payload == b"direct"
+    permit(node, "room/#")
+    assert [int(c.take().payload) for _ in range(100)] == list(range(100))
+    assert received(c, p, "room/a") == []
+
+
+def test_unsubscribe_ends_it(deploy):
+    node, c, p = suspend(deploy)
+    p.publish_acked("room/a", "missed")
+    c.unsubscribe("room/#")
+    await_suspended(node, "c")
+    assert not is_named(node)
+    permit(node, "room/#")
+    p.publish_acked("room/a", "later")
+    assert received(c, p, "kept") == []
+    c.ping()
+    assert received(connect(node), p, "kept") == []
+
+
+@pytest.mark.parametrize("ending", ["none", "stop"])
+def test_a_delayed_message_waits_for_its_permission(deploy, ending):
+    node = deploy.single({"access": rights("room/#")})
+    burst(connect(node), numbered("$delayed/2/room/a", 5))
+    permit(node)
+    wait_until(lambda: node.log().count("delayed_message_denied") == 5)
+    if ending == "stop":
+        node.stop()
+        node.start()
+    heater = Wire.open(node.port, "heater", 5)
+    heater.subscribe("room/#", 1)
+    heater.expect_nothing()
+    permit(node, "room/#")
+    assert [int(heater.take().payload) for _ in range(5)] == list(range(5))
+    heater.expect_nothing()
+
+
+def withheld_by_the_last_release(node):
+    c = connect(node)
+    c.subscribe("room/#", 1)
+    c.subscribe("kept", 1)
+    burst(Wire.open(node.port, "p", 5), numbered("room/a", 5))
+    permit(node)
+    assert c.expect_closed()[-1].reason == 0x87
+
+
+def returns_as_before(node):
+    c, p = connect(node), Wire.open(node.port, "p", 5)
+    assert received(c, p, "kept") == []
+    c.ping()
+    permit(node, "room/#")
+    assert c.expect_closed()[-1].reason == 0x98
+    c = connect(node)
+    assert not c.connack.session_present
+    assert received(c, p, "kept") == list(numbered("room/a", 5))
+
+
+@needs_released
+def test_what_the_last_release_has_withheld_returns(deploy):
+    node = deploy.single({"access": rights("room/#")}, start=False)
+    present, node.binary = node.binary, RELEASED
+    withheld_by_the_last_release(node.start())
+    node.stop()
+    node.binary = present
+    returns_as_before(node.start())
+
+
+@needs_released
+@deployments(POSTGRESQL)
+def test_a_session_moves_between_the_releases(deploy):
+    new, old = deploy({"access": rights("room/#")}, start=False)[:2]
+    old.binary = RELEASED
+    deploy.start()
+    permit(new)
+    withheld_by_the_last_release(old)
+    returns_as_before(new)
+    c, p = connect(new), Wire.open(new.port, "p", 5)
+    c.subscribe("room/#", 1)
+    permit(new)
+    await_suspended(new, "c", "room/#")
+    p.publish_acked("room/a", "missed")
+    assert received(c, p, "kept") == []
+    c.ping()
+    permit(old, "room/#")
+    assert received(connect(old), p, "kept") == [("room/a", "missed")]
