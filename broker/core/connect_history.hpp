@@ -45,6 +45,11 @@ class connect_history {
   bool out_of_step() const { return out_of_step_; }
   void set_out_of_step() { out_of_step_ = true; }
 
+  // The session has passed to another user, and the former one's point-to-point messages are still
+  // being deleted from the disk. If the node stops before that has ended, it begins again.
+  bool purges_p2p() const { return purges_p2p_; }
+  void set_purges_p2p(bool purges) { purges_p2p_ = purges; }
+
   // Whether the client has begun anew since it sent a CONNECT with this epoch to another session
   // [MQTT-3.1.2-4].
   bool has_discarded(uint32_t epoch) const {
@@ -69,6 +74,7 @@ class connect_history {
   // Bits, because a session just fits into a block of the allocator.
   bool clean_start_ : 1 = false, former_clean_start_ : 1 = false, says_it_is_here_ : 1 = false;
   bool told_present_ : 1 = false, out_of_step_ : 1 = false, has_subscribed_ : 1 = false;
+  bool purges_p2p_ : 1 = false;
 };
 
 }  // namespace dunlin

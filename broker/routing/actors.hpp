@@ -183,7 +183,6 @@ struct connect_request {
   // Its role lets it use the client IDs of others (session/connect/foreign_session.hpp).
   bool may_be_foreign = false;
   handover possible_handover = handover::none;  // for this kind of login
-  bool is_handed_over = false;   // the database has given it the session of another user
   std::string replaceable_user;  // another user, whose session it may take nevertheless
   listener_ptr listener;
   bool clean_start = true;

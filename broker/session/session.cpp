@@ -290,9 +290,8 @@ void session::begin(attach_connection& a) {
 bool session::prepare_state(const attach_connection& a, bool former_ends, bool discards) {
   const connect_request& r = *a.request;
   if (!discards) apply_rights(*this, r);  // first, because it can put the client out of step
-  if (!discards && r.possible_handover == handover::without_p2p &&
-      (r.is_handed_over || belongs_to_another(*this, r)))
-    drop_personal_messages(*this);
+  if (!discards && r.possible_handover == handover::without_p2p && belongs_to_another(*this, r))
+    drop_p2p_messages(*this);
   const bool present = a.existed && !discards && !connects_.out_of_step();
   const bool will_is_due =
       state_.has_will() && (former_ends || state_.will_due_ms() <= home().now_ms());

@@ -324,6 +324,7 @@ void backlog::purge(topic_filter f, core::tally& t) {
     return true;
   }));
   keep_only(std::move(f));
+  ++purges_;
   page_purges_.push_back(std::make_shared<purge_scan>(purge_scan{filters_.back().wants}));
   ask_for_pages();
 }
@@ -351,6 +352,7 @@ void backlog::continue_purge(const std::shared_ptr<purge_scan>& scan) {
   const auto is_own = [scan](const filter& f) { return f.wants == scan->wants; };
   if (scan->unread.empty()) {
     std::erase_if(filters_, is_own);
+    --purges_;
     return;
   }
   const auto check = [this, scan](const found_messages& found, core::tally& t) {

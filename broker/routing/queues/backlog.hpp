@@ -91,6 +91,7 @@ class backlog : public std::enable_shared_from_this<backlog> {
   void keep_only(topic_filter f);
   // Deletes the other topics without waiting for the receiver. It reads in the background.
   void purge(topic_filter f, core::tally& t);
+  bool is_purging() const { return purges_ > 0; }
   // Tells the store which of its messages were dropped unread. Returns their names.
   std::vector<core::long_queue::name> write();
   // Deletes everything from the store. The backlog must end then.
@@ -127,6 +128,7 @@ class backlog : public std::enable_shared_from_this<backlog> {
   std::function<void(const answer&)> owner_;
   core::long_queue waiting_;
   size_t maybe_sent_ = 0;
+  size_t purges_ = 0;  // that have not ended
   std::vector<filter> filters_;
   std::vector<std::shared_ptr<purge_scan>> page_purges_;  // the first one runs
   size_t to_open_ = 0;                                    // messages that should be readable

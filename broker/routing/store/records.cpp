@@ -6,6 +6,8 @@ namespace dunlin::store {
 namespace {
 
 constexpr uint8_t head_version = 1, subscription_version = 1, mark_version = 1;
+// Version 0.9 takes either for the first.
+constexpr uint8_t head_out_of_step = 1, head_purges_p2p = 2;
 
 std::string session_key(uint64_t queue, char kind, std::string_view rest = {}) {
   std::string key;
@@ -33,9 +35,10 @@ change put_head(uint64_t queue, const head& h) {
   put_number(value, h.sequence_reserved);
   put_string(value, h.client_id);
   put_string(value, h.user_name);
-  put_number(value, static_cast<uint8_t>(h.will_waits));   // version 0.3 ends before it
-  put_number(value, static_cast<uint8_t>(h.out_of_step));  // and 0.6 before this
-  put_number(value, static_cast<uint8_t>(h.sets_rate));    // and 0.7 before this
+  const int flags = (h.out_of_step ? head_out_of_step : 0) | (h.purges_p2p ? head_purges_p2p : 0);
+  put_number(value, static_cast<uint8_t>(h.will_waits));  // version 0.3 ends before it
+  put_number(value, static_cast<uint8_t>(flags));         // and 0.6 before this
+  put_number(value, static_cast<uint8_t>(h.sets_rate));   // and 0.7 before this
   return {family::sessions, session_key(queue, 'h'), std::move(value)};
 }
 
@@ -76,7 +79,9 @@ bool read_session_part(std::string_view key, std::string_view value, stored_sess
     into.head.client_id = in.string();
     into.head.user_name = in.string();
     into.head.will_waits = !in.rest().empty() && in.number<uint8_t>() != 0;
-    into.head.out_of_step = !in.rest().empty() && in.number<uint8_t>() != 0;
+    const uint8_t flags = in.rest().empty() ? 0 : in.number<uint8_t>();
+    into.head.out_of_step = (flags & head_out_of_step) != 0;
+    into.head.purges_p2p = (flags & head_purges_p2p) != 0;
     into.head.sets_rate = !in.rest().empty() && in.number<uint8_t>() != 0;
     return in.whole() && version == head_version;
   }

@@ -107,6 +107,7 @@ struct head {
   bool will_waits = false;         // the connection was lost, and its will is not published yet
   bool out_of_step = false;        // the next CONNACK has Session Present 0
   bool sets_rate = false;          // publishers wait at its gate, which the next start restores
+  bool purges_p2p = false;         // see core::connect_history
 };
 struct checkpoint;
 struct stored_session {

@@ -17,6 +17,7 @@
 #include "broker/session/connect/will_author.hpp"
 #include "broker/session/connect/withheld.hpp"
 #include "broker/session/ownership/wills.hpp"
+#include "broker/session/subscriber/disk_queue.hpp"
 #include "broker/session/subscriber/group_loans.hpp"
 #include "broker/session/subscriber/shared_return.hpp"
 #include "broker/session/subscriber/subscriptions.hpp"
@@ -389,15 +390,13 @@ void apply_rights(client_host& s, const connect_request& r) {
   if (s.connects().out_of_step()) drop_unwanted(s);
 }
 
-void drop_personal_messages(client_host& s) {
-  const auto is_wanted =
-      with_purge_log(s.client_id(), [is_subscribed = wanted_topics(s)](std::string_view topic) {
-        return node_context::p2p_target(topic).empty() && is_subscribed(topic);
-      });
-  // A storage that purges later has to filter until then.
-  if (s.status().is_stored() && s.storage().purge(s, is_wanted))
-    s.storage().keep_only(s, is_wanted);
+void drop_p2p_messages(client_host& s) {
+  const auto is_wanted = with_purge_log(s.client_id(), [](std::string_view topic) {
+    return node_context::p2p_target(topic).empty();
+  });
   drop_from_memory(s, is_wanted);
+  if (s.status().is_stored()) s.storage().purge(s, is_wanted);
+  s.connects().set_purges_p2p(is_purging_on_disk(s));
 }
 
 void begin_withholding(client_host& s, const client& c) {

@@ -21,8 +21,8 @@ class session_base;
 void apply_changed_rights(client_host& s, client& c, bool in_catalog);
 // The client of a session that was kept has connected, and has no answer yet.
 void apply_rights(client_host& s, const connect_request& r);
-// After that, if the session was another user's: keeps only the messages of its subscriptions.
-void drop_personal_messages(client_host& s);
+// After that, if the session was another user's. With PostgreSQL, the inbox's cursor does it.
+void drop_p2p_messages(client_host& s);
 // That client has its CONNACK, and no message yet (withheld.hpp).
 void begin_withholding(client_host& s, const client& c);
 // Resumes or ends the suspended subscriptions for which that is due. May end the connection.

@@ -103,6 +103,11 @@ core::amount length_on_disk(session_base& s) {
   return b ? whole_length(b) : core::amount{};
 }
 
+bool is_purging_on_disk(session_base& s) {
+  backlog* b = find_backlog(s);
+  return b && (b->is_purging() || std::ranges::any_of(returned(b), &backlog::is_purging));
+}
+
 const core::long_queue& waiting_on_disk(session_base& s) {
   static const core::long_queue none;
   const backlog* b = find_backlog(s);
@@ -168,6 +173,10 @@ void disk_queue::end_if_empty() {
   write();
   std::erase_if(returned(rest_), [](const auto& part) { return part->waiting().empty(); });
   if (rest_->waiting().empty() && returned(rest_).empty()) end();
+  if (session_.connects().purges_p2p() && !is_purging_on_disk(session_)) [[unlikely]] {
+    session_.connects().set_purges_p2p(false);
+    session_.storage().head_changed(session_);
+  }
 }
 
 // Older messages have returned while these were being read.
@@ -404,10 +413,12 @@ bool disk_queue::when_all_is_in_memory(std::function<void()> f) {
 
 void disk_queue::clear(core::tally& t, bool stays_on_disk) {
   if (!rest_) return;
-  if (stays_on_disk)
+  if (stays_on_disk) {
     t.session_ended += whole_length(rest_).messages;
-  else
+  } else {
     for_each_part([&t](backlog& part) { part.discard(t); });
+    session_.connects().set_purges_p2p(false);
+  }
   end();
 }
 

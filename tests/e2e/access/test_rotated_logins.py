@@ -67,9 +67,8 @@ def rest_of_queue(client, publisher, client_id="c"):
     return found
 
 
-def purged(nodes):
-    log = "".join(node.log() for node in set(nodes))
-    return sum(map(int, re.findall(r"messages_purged client_id=c messages=(\d+)", log)))
+def refused(nodes):
+    return sum(node.api.metrics()["dunlin_messages_refused_total", ()] for node in set(nodes))
 
 
 @deployments(DISK, POSTGRESQL, NO_DATABASE)
@@ -91,29 +90,42 @@ def test_a_user_of_the_same_role_resumes_the_session(deploy, former):
     call(near, "POST", "/users/old/purge")
     new = log_in(near, "c", "ann")
     assert rest_of_queue(new, back) == [str(i) for i in range(20)]
-    wait_until(lambda: purged(nodes) == 20, what="the dropped messages in the log")
+    wait_until(lambda: refused(nodes) >= 20, what="the count of the dropped messages")
 
 
-def test_a_long_queue_loses_its_point_to_point_messages_for_good(deploy):
-    node, _ = start(deploy)
+def leave_long_queue(node, rounds):
     leave(log_in(node, "c", "ann"), "open/a")
-    back, rounds = user(node, "back"), 24
+    back = user(node, "back")
     for _ in range(rounds):
         for topic in ["open/p2p/c", *["open/a"] * 500]:
             back.publish(topic, topic, 1)
         for _ in range(501):
             back.expect("puback")
     node.stop()
-    log_in(node.start(), "c", "bob", **ONE_AT_A_TIME).go_offline()
+    node.start()
 
-    def held():
-        facts = call(node, "GET", "/clients/c")
-        return int(facts["queuedMessages"]) + int(facts["inFlight"])
 
-    wait_until(lambda: held() == 500 * rounds, what=lambda: f"the purge; {held()} are left")
+@pytest.mark.parametrize("ending", ["stop", "kill9"])
+def test_a_long_queue_loses_its_point_to_point_messages_for_good(deploy, ending):
+    node, _ = start(deploy)
+    leave_long_queue(node, rounds=200)
+    new = log_in(node, "c", "bob", **ONE_AT_A_TIME)
+    assert new.subscribe("open/b", 1) == 1  # so the new user is stored
+    getattr(node, ending)()
+    back = user(node.start(), "back")
+    assert rest_of_queue(log_in(node, "c", "bob"), back) == ["open/a"] * 100_000
+
+
+def test_the_new_user_keeps_its_own_point_to_point_messages(deploy):
+    node, _ = start(deploy)
+    leave_long_queue(node, rounds=4)
+    log_in(node, "c", "bob", **ONE_AT_A_TIME).go_offline()
+    if not deploy.database:
+        node.await_log("messages_purged client_id=c")
+    user(node, "back").publish_acked("open/p2p/c", "for bob")
     node.stop()
     back = user(node.start(), "back")
-    assert rest_of_queue(log_in(node, "c", "bob"), back) == ["open/a"] * 500 * rounds
+    assert rest_of_queue(log_in(node, "c", "bob"), back) == [*["open/a"] * 2000, "for bob"]
 
 
 def test_the_commands_of_the_former_user_are_dropped(deploy):

@@ -45,6 +45,7 @@ void store_head(session_base& s) {
   if (!s.connection()) h.offline_since_ms = now_ms - away_ms + s.node().disk->clock_ms();
   h.will_waits = !s.connection() && state.has_will();
   h.out_of_step = s.connects().out_of_step();
+  h.purges_p2p = s.connects().purges_p2p();
   h.sets_rate = s.status().sets_rate;
   h.sequence_reserved = (state.to_client.end_sequence() / sequence_step + 2) * sequence_step;
   write(s, {.changes = {store::put_head(queue_of(s), h)}});

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "broker/guard/large_pages.hpp"
+#include "broker/modes/disk/session/copy.hpp"
 #include "broker/modes/disk/session/orderly_stop.hpp"
 #include "broker/modes/disk/session/storage.hpp"
 #include "broker/modes/disk/session/stored_exchanges.hpp"
@@ -16,6 +17,7 @@
 #include "broker/mqtt/topic.hpp"
 #include "broker/routing/shard.hpp"
 #include "broker/routing/store/records.hpp"
+#include "broker/session/connect/changed_rights.hpp"
 #include "broker/session/connect/withheld.hpp"
 #include "broker/session/ownership/registry.hpp"
 #include "broker/session/subscriber/disk_queue.hpp"
@@ -98,6 +100,7 @@ session& restore(registry& r, store::stored_session s) {
     known.out_of_step = true;
     known.maybe_sent = 0;
   }
+  const bool purges_p2p = s.head.purges_p2p;
   const auto messages = s.waiting;
   const uint64_t highest_in_front = highest_in_front_of(s, known);
   core::session_copy c = copy_of(std::move(s), r.node(), r.home().now_ms());
@@ -110,6 +113,10 @@ session& restore(registry& r, store::stored_session s) {
   disk_queue(made, made.deliveries()).restore(messages, known.maybe_sent, highest_in_front);
   r.home().count().published.add(waiting_on_disk(made).size());
   r.home().count().queued.add(waiting_on_disk(made).size());
+  if (purges_p2p) {
+    drop_p2p_messages(made);
+    store_head(made);
+  }
   disk_storage::of(made.node()).note_length(made);
   return made;
 }

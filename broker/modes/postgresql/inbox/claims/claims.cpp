@@ -51,9 +51,8 @@ bool accept_foreign(const node_context& node, pending_connect& c, const claim_re
     return false;
   const std::vector<std::string> filters = absl::StrSplit(found.filters, '\0', absl::SkipEmpty());
   r.replaceable_user = found.user_name;
-  r.is_handed_over = may_resume_session(node, r, found.user_name, filters);
   c.has_seen_foreign = true;
-  c.resumed_filters = r.is_handed_over ? found.filters : "";
+  c.resumed_filters = may_resume_session(node, r, found.user_name, filters) ? found.filters : "";
   return true;
 }
 

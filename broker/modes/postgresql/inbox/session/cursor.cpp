@@ -6,6 +6,7 @@
 #include "base/invariant.hpp"
 #include "broker/modes/postgresql/inbox/store/pack.hpp"
 #include "broker/mqtt/encode.hpp"
+#include "broker/routing/node_context.hpp"
 
 namespace dunlin::inbox {
 
@@ -180,6 +181,8 @@ uint64_t core::tally::*cursor::why_dropped(const entry& e, const core::outgoing&
   const bool was_sent = e.position < loaded_.sent;
   if (!e.what.msg) return &core::tally::session_ended;
   if (filter_ && e.position < filter_end_ && !filter_(e.what.msg->topic()))
+    return &core::tally::refused;
+  if (e.position < inherited_end_ && !node_context::p2p_target(e.what.msg->topic()).empty())
     return &core::tally::refused;
   if (e.what.msg->expired(p.now_ms) && (!was_sent || sent_is_estimate_))  // [MQTT-4.3.3-7]
     return &core::tally::expired;

@@ -40,6 +40,8 @@ class cursor {
   void set_finished(std::vector<position_range> ranges) { loaded_finished_ = std::move(ranges); }
   // How many messages the chunks had at the load. Removed ones leave gaps, which are no backlog.
   void set_stored_messages(uint64_t count) { loaded_messages_ = count; }
+  // As in session_row.
+  void set_inherited_end(uint64_t position) { inherited_end_ = position; }
 
   // -- from the database --
   // A chunk that was just appended. If there is room it is kept, which saves fetching it.
@@ -205,7 +207,7 @@ class cursor {
   progress committed_;
   bool has_pubrec_ = false;
   std::function<bool(std::string_view)> filter_;
-  uint64_t filter_end_ = 0;
+  uint64_t filter_end_ = 0, inherited_end_ = 0;
 };
 
 }  // namespace dunlin::inbox

@@ -57,6 +57,7 @@ void session_link::resume(const session_row& row) {
   session_.status().queue = static_cast<uint64_t>(granted_.queue);
   session_.begin_with(c, {});
   cursor_.set_stored_messages(row.messages);
+  cursor_.set_inherited_end(row.inherited_end);
   has_left_group_ = (row.flags & has_left_group) != 0;
   if (unpack_resume_state(row.resume) || (row.flags & awaits_retained) == 0) return;
   // Version 0.4 has not stored how far the retained messages had come.

@@ -22,6 +22,7 @@ session_row to_session_row(const postgresql::row& r) {
         {static_cast<uint16_t>(packets[i].int32()), through[i].uuid(), routed[i].boolean()});
   if ((s.flags & has_resume_state) != 0) s.resume = r[16].bytes();
   s.messages = unsigned_of(r[17]);
+  s.inherited_end = unsigned_of(r[18]);
   return s;
 }
 

@@ -66,7 +66,7 @@ struct claim_request {
   std::string replaceable_user = {};
   // That user's session is resumed if it still has these claim_result::filters. Empty: it is not.
   std::string resumed_filters = {};
-  bool drops_p2p = false;  // such a session keeps only the messages of its subscriptions
+  bool drops_p2p = false;  // such a session gets a session_row::inherited_end
 };
 enum class claim_outcome : uint8_t {
   created,
@@ -119,6 +119,8 @@ struct session_row {
   bool failed = false;      // its rows cause an error, and only `id` is known
   std::string resume = {};  // from the last release
   uint64_t messages = 0;    // in its chunks
+  // The point-to-point messages before this position were for a former user.
+  uint64_t inherited_end = 0;
 };
 
 struct release_request {

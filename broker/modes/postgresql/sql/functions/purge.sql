@@ -35,9 +35,9 @@ BEGIN
   RETURN false;
 END $$;
 
--- The runs of unacknowledged messages that one of `filters` matches and none of `unwanted`, each as a
--- chunk of its own. When the time is up, all the rest is one run.
-CREATE FUNCTION matching_runs(k chunk, acked bigint, filters text[], unwanted text[]) RETURNS chunk[]
+-- The runs of unacknowledged messages that a filter matches, each as a chunk of its own. When the
+-- time is up, all the rest is one run.
+CREATE FUNCTION matching_runs(k chunk, acked bigint, filters text[]) RETURNS chunk[]
 LANGUAGE plpgsql AS $$
 DECLARE
   pack bytea := k.messages || coalesce((SELECT message FROM body WHERE id = k.body), '');
@@ -50,7 +50,7 @@ BEGIN
     IF d.topic IS DISTINCT FROM topic THEN
       IF is_out_of_time() THEN run.count := run.count + remaining; at := length(pack); EXIT; END IF;
       topic := d.topic;
-      is_wanted := matches_any(filters, topic) AND NOT matches_any(unwanted, topic);
+      is_wanted := matches_any(filters, topic);
     END IF;
     IF is_wanted AND k.last - remaining >= acked THEN
       run.count := run.count + 1;
@@ -70,23 +70,18 @@ BEGIN
 END $$;
 
 -- For a locked session without an owner. The caller writes the row.
--- `drops_p2p`: the session passes to another user, who gets none of its point-to-point messages.
-CREATE FUNCTION purge_inbox(before session, drops_p2p bool DEFAULT false) RETURNS session
-LANGUAGE plpgsql AS $$
+CREATE FUNCTION purge_inbox(before session) RETURNS session LANGUAGE plpgsql AS $$
 DECLARE
   s session := before; k chunk; runs chunk[]; run chunk; filters text[]; lost bigint := 0;
-  p2p text[] := ARRAY['+/p2p/' || encode(s.client_id, 'escape')];
 BEGIN
   IF EXISTS (SELECT FROM failed_session WHERE id = s.id) THEN RETURN s; END IF;
   filters := ARRAY(SELECT regexp_replace(encode(b.filter, 'escape'),
                                          '^([$]withheld/[^/]+/)?([$]share/[^/]+/)?', '')
-                   FROM subscription b WHERE b.queue = s.queue) || p2p;
+                   FROM subscription b WHERE b.queue = s.queue)
+    || ('+/p2p/' || encode(s.client_id, 'escape'));
   FOR k IN SELECT * FROM chunk c WHERE c.queue = s.queue AND c.last > s.acked ORDER BY c.last LOOP
     EXIT WHEN is_out_of_time();
-    -- There is no time to decode all of a long queue, and its client is waiting.
-    CONTINUE WHEN drops_p2p AND before.messages > 10000 AND k.body IS NULL
-      AND position('/p2p/'::bytea || s.client_id IN k.messages) = 0;
-    runs := matching_runs(k, s.acked, filters, CASE WHEN drops_p2p THEN p2p ELSE '{}' END);
+    runs := matching_runs(k, s.acked, filters);
     CONTINUE WHEN (runs[1]).count = least(k.count, k.last - s.acked);
     DELETE FROM chunk c WHERE c.queue = k.queue AND c.last = k.last;
     s.messages := s.messages - k.count; s.bytes := s.bytes - k.size;

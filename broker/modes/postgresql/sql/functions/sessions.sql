@@ -120,7 +120,7 @@ SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
   gone int[] := ARRAY(SELECT id FROM node WHERE expelled OR fenced);
   c record; s session; number bigint; keeps bool; outcome int; cancelled bytea; begun bool;
-  results bytea[] := '{}'; began timestamptz; filters bytea; is_handed_over bool; purged session;
+  results bytea[] := '{}'; began timestamptz; filters bytea; is_handed_over bool;
 BEGIN
   PERFORM lock_with_groups(ids);
   began := clock_timestamp();
@@ -176,14 +176,6 @@ BEGIN
         outcome := outcome_failed();  -- its release has failed, and so has abandon() until now
       END IF;
     ELSIF outcome IS NULL THEN
-      -- The new owner filters the inbox too, but a later one would not know that it has to.
-      IF is_handed_over AND drops_p2p[c.at] AND s.next > s.acked THEN
-        purged := purge_inbox(s, drops_p2p => true);
-        UPDATE session SET acked = purged.acked, sent = purged.sent, messages = purged.messages,
-            bytes = purged.bytes WHERE id = s.id;
-        EXIT WHEN is_out_of_time() AND (c.at > 1 OR purged.messages < s.messages);
-        s := purged;
-      END IF;
       cancelled := s.will;
       -- A will that is in some inboxes cannot be cancelled: its publication is completed first.
       begun := false;
@@ -208,8 +200,11 @@ BEGIN
           PERFORM drop_queue(s);
           s.queue := number; s.stored := c.expiry_s > 0; s.flags := 0; s.messages := 0; s.bytes := 0;
           s.next := 0; s.acked := 0; s.released := 0; s.sent := 0;
+        ELSIF is_handed_over AND drops_p2p[c.at] THEN
+          s.inherited_queue := s.queue; s.inherited_end := s.next;
         END IF;
         UPDATE session SET node = n, claim = number, queue = s.queue, stored = s.stored,
+            inherited_queue = s.inherited_queue, inherited_end = s.inherited_end,
             flags = s.flags & ~flag_will_is_soft(), next = s.next, acked = s.acked, released = s.released,
             sent = s.sent, messages = s.messages, bytes = s.bytes, expires = NULL,
             former_will = cancelled, will_due = s.will_due,
@@ -234,14 +229,15 @@ CREATE FUNCTION load_sessions(ids uuid[])
 RETURNS TABLE(id uuid, client_id bytea, user_name bytea, expiry_s bigint, flags int, next bigint,
               acked bigint, released bigint, sent bigint, will bytea, filters bytea[],
               options int[], identifiers int[], packets int[], throughs uuid[], routed bool[],
-              resume bytea, messages bigint)
+              resume bytea, messages bigint, inherited_end bigint)
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET enable_hashjoin = off
 SET enable_mergejoin = off SET plan_cache_mode = force_generic_plan AS $$
 BEGIN
   PERFORM verify_sessions(ids);
   RETURN QUERY SELECT s.id, s.client_id, s.user_name, s.expiry_s, s.flags, s.next, s.acked,
       s.released, s.sent, s.will, f.filters, f.options, f.identifiers, r.packets,
-      r.throughs, r.routed, s.resume, s.messages
+      r.throughs, r.routed, s.resume, s.messages,
+      CASE WHEN s.inherited_queue = s.queue THEN s.inherited_end ELSE 0 END
     FROM unnest(ids) u(id) JOIN session s ON s.id = ANY(ARRAY[u.id]),
       LATERAL (SELECT array_agg(b.filter) filters, array_agg(b.options) options,
                       array_agg(b.identifier) identifiers

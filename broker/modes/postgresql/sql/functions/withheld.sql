@@ -55,11 +55,12 @@ END $$;
 
 -- For a locked session. The messages from position `unsent` on follow the returning ones, except those
 -- of groups. The limit keeps the call within its timeout: beyond it the order is lost, and the next call
--- moves the rest.
+-- moves the rest. A former user's messages also keep their positions, by which they are recognized.
 CREATE FUNCTION move_withheld(before session, unsent bigint) RETURNS session LANGUAGE plpgsql AS $$
 DECLARE s session := cut_inbox(before, unsent); moved record; chunks_max constant int := 50000;
 BEGIN
-  IF EXISTS (SELECT FROM chunk WHERE queue = s.queue AND last > unsent OFFSET chunks_max - 1)
+  IF s.inherited_queue = s.queue AND s.inherited_end > unsent
+      OR EXISTS (SELECT FROM chunk WHERE queue = s.queue AND last > unsent OFFSET chunks_max - 1)
       OR EXISTS (SELECT FROM chunk WHERE queue = -s.queue OFFSET chunks_max) THEN
     unsent := s.next;
   END IF;
