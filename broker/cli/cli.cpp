@@ -172,7 +172,7 @@ int check_configuration(command_line& c) {
 }
 
 int print_api_key(const loaded_config& c, bool json) {
-  if (!configuration::has_generated_key(c)) {
+  if (!configuration::generated_key(c)) {
     std::cerr << "the node generates no API key: "
               << (c.values.http().keys().empty() ? "its API needs none"
                                                  : "use the secret of one of http.keys")

@@ -134,8 +134,8 @@ absl::StatusOr<loaded_config> command_line::load() {
 absl::StatusOr<salvaged_config> command_line::load_what_is_good(bool warn) {
   auto loaded = load();
   // The node may not have written that key yet, and other users cannot read it.
-  if (loaded.ok() && configuration::has_generated_key(*loaded) &&
-      !configuration::secret_of(*loaded->values.http().keys().rbegin()).ok())
+  const proto::HttpKey* generated = loaded.ok() ? configuration::generated_key(*loaded) : nullptr;
+  if (generated && !configuration::secret_of(*generated).ok())
     loaded->values.mutable_http()->mutable_keys()->RemoveLast();
   if (loaded.ok()) return salvaged_config{loaded->values, true};
   const std::string faults(loaded.status().message());

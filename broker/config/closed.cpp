@@ -75,7 +75,7 @@ bool is_settled(const listener_protection& p, const std::string& key, const conf
 
 bool states(const loaded_config& c, const protection& p) {
   const bool is_generated = p.key == std::string_view("http.keys") &&
-                            c.values.http().keys_size() == 1 && has_generated_key(c);
+                            c.values.http().keys_size() == 1 && generated_key(c);
   return p.closes(c.values) && !is_generated;
 }
 

@@ -35,19 +35,22 @@ void add_generated_key(loaded_config& c) {
 }
 
 // It is the last key. A configured key has a name, and so an origin.
-bool has_generated_key(const loaded_config& c) {
+const proto::HttpKey* generated_key(const loaded_config& c) {
   const int last = c.values.http().keys_size() - 1;
-  return last >= 0 && !c.origins.contains("http.keys." + std::to_string(last) + ".name");
+  if (last < 0 || c.origins.contains("http.keys." + std::to_string(last) + ".name")) return nullptr;
+  return &c.values.http().keys(last);
+}
+
+absl::Status store_generated_key(const loaded_config& c, const std::string& secret) {
+  return guard::replace_file(generated_key(c)->secret_file(), secret + '\n');
 }
 
 absl::Status write_generated_key(const loaded_config& c) {
-  if (!has_generated_key(c)) return absl::OkStatus();
   constexpr size_t random_bytes = 32;
-  const std::string& file = c.values.http().keys().rbegin()->secret_file();
-  if (const auto secret = read_secret(file); secret.ok() && secret->size() == 2 * random_bytes)
-    return absl::OkStatus();
-  const std::string secret = absl::BytesToHexString(crypto::random_bytes(random_bytes));
-  absl::Status s = guard::replace_file(file, secret + '\n');
+  const proto::HttpKey* key = generated_key(c);
+  if (!key || secret_of(*key).value_or("").size() == 2 * random_bytes) return absl::OkStatus();
+  const absl::Status s =
+      store_generated_key(c, absl::BytesToHexString(crypto::random_bytes(random_bytes)));
   // With other keys the API is usable, and its server logs that this one is not.
   if (s.ok() || c.values.http().keys_size() > 1) return absl::OkStatus();
   return absl::Status(s.code(),

@@ -72,7 +72,7 @@ void link_to(const fs::path& note, const std::vector<fs::path>& places) {
 }
 
 bool depends_on_working_directory(const loaded_config& c) {
-  return (c.values.store().sessions() == proto::Store::DISK || has_generated_key(c)) &&
+  return (c.values.store().sessions() == proto::Store::DISK || generated_key(c)) &&
          fs::path(c.values.node().data_dir()).is_relative();
 }
 

@@ -36,7 +36,7 @@ reload_outcome reloader::run(const apply& put_in_force) {
   }
   o.faults = configuration::opened_silently(configuration::closed_by(now_), *wanted);
   if (!o.faults.empty()) return o;
-  if (configuration::has_generated_key(*wanted))  // another node.data_dir needs a restart
+  if (configuration::generated_key(*wanted))  // another node.data_dir needs a restart
     wanted->values.mutable_http()->mutable_keys()->rbegin()->set_secret_file(
         configuration::generated_key_file(started_.values));
   o.warnings = wanted->warnings;

@@ -94,7 +94,8 @@ postgresql::database::options database_port::options_of(const proto::Config& c) 
           .times = {c.store().postgresql().lease_ms()}};
 }
 
-database_port::database_port(node& n, catalog_service& catalog, const loaded_config& started)
+database_port::database_port(node& n, catalog_service& catalog, const loaded_config& started,
+                             std::function<void()> api_key_changed)
     : node_(n),
       catalog_(catalog),
       started_(started),
@@ -104,6 +105,7 @@ database_port::database_port(node& n, catalog_service& catalog, const loaded_con
       catalog_items_(database_, shared_items::family::catalog, into_catalog(catalog),
                      expiry_of_catalog_item),
       bans_(database_, shared_items::family::bans, into_bans(n.guard().ban_list)),
+      api_key_(database_, std::move(api_key_changed)),
       spool_(std::make_shared<spool::database_spool>(
           database_, started.values.store().postgresql().batch_interval_ms(),
           started.values.store().postgresql().bytes_max())) {
@@ -292,9 +294,11 @@ absl::StatusOr<bool> database_port::await_first_lease() {
 }
 
 void database_port::follow() {
+  api_key_.note_file(started_);
   database_.observe([this](const postgresql::cluster_view& view) { watch_nodes(view); });
   database_.observe_work([this](const postgresql::due_work& due) {
     bans_.follow(due.items);
+    api_key_.follow(due.items);
     if (catalog_.items()) catalog_items_.follow(due.items);
   });
 }
@@ -335,7 +339,7 @@ std::string database_port::cluster_metrics(const operate::cluster_facts& c) {
 
 bool database_port::has_joined() const {
   const inbox_gate& gate = *node_.context().inboxes;
-  return gate.has_routes && gate.has_retained && bans_.is_loaded() &&
+  return gate.has_routes && gate.has_retained && bans_.is_loaded() && api_key_.is_settled() &&
          (!catalog_.items() || catalog_items_.is_loaded());
 }
 

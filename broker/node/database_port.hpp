@@ -1,6 +1,6 @@
 // A node's connection to the database of store.sessions: postgresql, and what is built on it.
 //
-//   database_port db(node, catalog, config);  // before node.start_core()
+//   database_port db(node, catalog, config, ...);  // before node.start_core()
 //   db.await_first_lease();  node.start_cluster();
 //   db.follow();  while (!db.has_joined()) ...;  ...  db.stop();
 #pragma once
@@ -8,6 +8,7 @@
 #include <absl/status/statusor.h>
 
 #include <atomic>
+#include <functional>
 #include <latch>
 #include <memory>
 #include <mutex>
@@ -23,6 +24,7 @@
 #include "broker/modes/postgresql/client/database.hpp"
 #include "broker/modes/postgresql/spool/takeover.hpp"
 #include "broker/node/identity/catalog_service.hpp"
+#include "broker/node/identity/shared_api_key.hpp"
 #include "broker/node/lost_nodes.hpp"
 #include "broker/node/node.hpp"
 
@@ -35,7 +37,9 @@ struct service;
 class database_port {
  public:
   // Connects in the background, also while PostgreSQL is down. `started` must outlive it.
-  database_port(node& n, catalog_service& catalog, const loaded_config& started);
+  // `api_key_changed` is as in shared_api_key.
+  database_port(node& n, catalog_service& catalog, const loaded_config& started,
+                std::function<void()> api_key_changed);
   ~database_port();
 
   // Blocks, then tells the cluster port which database this is and who else uses it. False: the
@@ -54,6 +58,7 @@ class database_port {
   std::vector<std::string> not_ready() const;
   // What the database adds to the metrics of the cluster. Any thread.
   std::string cluster_metrics(const operate::cluster_facts& c);
+  shared_api_key& api_key() { return api_key_; }
   database_status& status() { return status_; }
   // Adds what the database knows to the provider, which has its other parts.
   void provide(api::provider& p);
@@ -81,6 +86,7 @@ class database_port {
   const std::string id_file_;
   database_status status_;
   shared_items catalog_items_, bans_;
+  shared_api_key api_key_;
   std::unique_ptr<inbox::service> sessions_;
   std::shared_ptr<spool::database_spool> spool_;
   std::unique_ptr<spool::takeover> takeover_;

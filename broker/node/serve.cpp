@@ -124,6 +124,8 @@ class service final : public node_provider {
   absl::Status start_product();
   using reload_answer = std::function<void(operate::reload_outcome)>;
   std::vector<reload_answer> take_waiting();
+  void adopt_api_key();
+  void read_api_keys();
   void reload_certificates(operate::reload_outcome& told);
   std::vector<std::string> put_in_force(const config& wanted, const operate::changes& changed);
 
@@ -201,6 +203,7 @@ absl::Status service::start() {
   if (catalog_.catch_up() || database_)
     if (auto s = rules_->refresh(); !s.ok()) return s;
   node_.context().starting = false;
+  adopt_api_key();
   catalog_.hold_later_users(config_);
   catalog_.record_users(config_);
   commands_.start();
@@ -219,7 +222,8 @@ absl::Status service::start() {
 
 absl::Status service::open_store() {
   if (config_.store().sessions() == proto::Store::POSTGRESQL)
-    database_ = std::make_unique<database_port>(node_, catalog_, started_);
+    database_ = std::make_unique<database_port>(
+        node_, catalog_, started_, [this] { on_main_thread([this] { adopt_api_key(); }); });
   else
     node_.context().batch_interval_ms = storage::batch_interval_ms(config_.store());
   if (config_.store().sessions() != proto::Store::DISK) return absl::OkStatus();
@@ -383,15 +387,24 @@ void service::reload_now() {
       outcome.warnings.push_back(std::string(s.message()));
     if (auto s = configuration::write_generated_key(reloader_.now()); !s.ok())
       outcome.warnings.push_back(std::string(s.message()));
-    // The files of its keys may have changed, too.
-    for (const auto& server : {http_.get(), health_.get()})
-      if (server) server->change(reloader_.now().values.http());
+    if (database_) database_->api_key().note_file(reloader_.now());
+    adopt_api_key();
+    read_api_keys();  // their files may have changed, too
     catalog_.record_users(reloader_.now().values);
     if (product_) product_->change(product::to_http(reloader_.now().values));
   }
   refused_ = !outcome.faults.empty();
   log_reload(outcome);
   for (const auto& done : asked) done(outcome);
+}
+
+void service::adopt_api_key() {
+  if (database_ && database_->api_key().adopt(reloader_.now())) read_api_keys();
+}
+
+void service::read_api_keys() {
+  for (const auto& server : {http_.get(), health_.get()})
+    if (server) server->change(reloader_.now().values.http());
 }
 
 // The files may have changed where no key has. What is wrong with them is told; the old ones stay.

@@ -2,6 +2,7 @@
 
 import copy
 import json
+import shutil
 import socket
 
 import pytest
@@ -9,7 +10,7 @@ import pytest
 from kit import wire
 from kit.api import Api
 from kit.certificates import Authority
-from kit.deployment import NO_DATABASE, both_clusters, deployments
+from kit.deployment import NO_DATABASE, POSTGRESQL, both_clusters, deployments
 from kit.node import free_ports, wait_until
 from kit.operator import dunlin, rewrite
 from kit.releases import RELEASED, needs_released
@@ -98,6 +99,46 @@ def test_a_configured_key_with_the_generated_secret_keeps_its_role(deploy):
     node.start()
     assert dunlin(node, "clients", "list")[0] == 0
     assert dunlin(node, "bans", "add", "--user", "bob")[0] == 1
+
+
+def start_closed_pair(deploy):
+    """Without the kit's wait for a cluster, which uses anonymous clients."""
+    return [by_default(node, **USERS).start() for node in deploy(start=False)[:2]]
+
+
+def generated_key(node):
+    return dunlin(node, "api-key")[1].strip()
+
+
+@deployments(POSTGRESQL)
+def test_one_generated_key_works_on_every_node(deploy):
+    one, other = nodes = start_closed_pair(deploy)
+    first = generated_key(one)
+    assert status(other, first) == 200 and generated_key(other) == first
+    for node in nodes:
+        node.stop()
+        shutil.rmtree(node.data_dir)
+    assert [status(node.start(), first) for node in (other, one)] == [200, 200]
+
+    (other.data_dir / "admin.key").unlink()
+    api = Api(other.http_port)
+    api.key = first
+    assert api.call("POST", "/api/v1/reload")[0] == 200
+    second = generated_key(other)
+    wait_until(lambda: status(one, second) == 200, what="the new key works")
+    assert [status(node, first) for node in nodes] == [401, 401]
+    assert generated_key(one) == second
+
+
+@deployments(POSTGRESQL)
+def test_a_new_node_does_not_make_a_configured_key_an_admin(deploy):
+    one, other = start_closed_pair(deploy)
+    key = {"name": "grafana", "role": "viewer", "secret": generated_key(one)}
+    other.stop()
+    shutil.rmtree(other.data_dir)
+    rewrite(other, http=other.config["http"] | {"keys": [key]})
+    assert generated_key(other.start()) != key["secret"]
+    wait_until(lambda: status(one, key["secret"]) == 401, what="the former key has ended")
 
 
 def test_a_reload_closes_and_opens_a_node(deploy):

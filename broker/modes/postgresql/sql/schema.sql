@@ -119,6 +119,10 @@ CREATE TABLE session(
   -- Of a group in which some members are ahead of others.
   scanned bigint[],                     -- for each member by id: up to here, no message is for it
   scanned_for uuid,                     -- a hash of all that has decided which member gets a message
+  -- While `inherited_queue` equals `queue`, the point-to-point messages before the position
+  -- `inherited_end` were for a former user, and are dropped.
+  inherited_queue bigint,
+  inherited_end bigint,
   PRIMARY KEY (id)
 ) WITH (fillfactor=70, autovacuum_vacuum_scale_factor=0, autovacuum_vacuum_threshold=100000);
 CREATE INDEX session_node_idx ON session(node) WHERE node IS NOT NULL;

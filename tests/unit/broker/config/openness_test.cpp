@@ -92,7 +92,7 @@ TEST_F(Openness, AKeyIsGeneratedUnlessAnybodyMayUseEveryTopic) {
         node(loopback_, guest("{filter: 'news/#'}")),
         node(loopback_, guest("{filter: '#', allow: subscribe}")),
         node(loopback_, guest("{filter: '#'}, {filter: pin, deny: subscribe}"))})
-    EXPECT_TRUE(has_generated_key(closed));
+    EXPECT_TRUE(generated_key(closed));
 }
 
 TEST_F(Openness, AClusterNeedsASecretUnlessItIsOpenAndOnLoopback) {
