@@ -24,9 +24,9 @@
 #include "broker/modes/postgresql/client/database.hpp"
 #include "broker/modes/postgresql/spool/takeover.hpp"
 #include "broker/node/identity/catalog_service.hpp"
-#include "broker/node/identity/shared_api_key.hpp"
 #include "broker/node/lost_nodes.hpp"
 #include "broker/node/node.hpp"
+#include "broker/node/shared_api_key.hpp"
 
 namespace dunlin {
 

@@ -1,4 +1,4 @@
-#include "broker/node/identity/shared_api_key.hpp"
+#include "broker/node/shared_api_key.hpp"
 
 #include <algorithm>
 #include <utility>
