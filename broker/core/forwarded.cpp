@@ -14,7 +14,7 @@ struct head {
 constexpr size_t head_bytes = 10;
 constexpr uint16_t qos_bits = 3, retained = 4, sole_receiver = 8, has_expiry = 16,
                    has_properties = 32, has_route = 64, has_stamp = 128, has_member = 256,
-                   relabeled = 512;
+                   relabeled = 512, relabeled_p2p = 1024;
 
 template <class Number>
 void put(Number n, char*& at) {
@@ -43,7 +43,7 @@ void append_forwarded(const mqtt::message& m, const forwarding& f, uint64_t now_
   if (!f.route.empty()) h.flags |= has_route;
   if (m.stamp()) h.flags |= has_stamp;
   if (!f.member.empty()) h.flags |= has_member;
-  if (m.is_relabeled()) h.flags |= relabeled;
+  if (m.is_relabeled()) h.flags |= relabeled | (m.is_relabeled_p2p() ? relabeled_p2p : 0);
   char numbers[head_bytes + 2 * sizeof(uint64_t) + sizeof(uint32_t) + 2 * sizeof(uint16_t)];
   std::memcpy(numbers, &h, head_bytes);
   char* end = numbers + head_bytes;
@@ -82,7 +82,7 @@ bool take_forwarded(std::string_view& bytes, uint64_t now_ms, forwarded& into) {
   into.route = bytes.substr(0, route_size);
   into.member = bytes.substr(route_size, member_size);
   into.msg = mqtt::message::make(bytes.substr(texts, h.size), f);
-  if (into.msg && h.flags & relabeled) into.msg->set_relabeled();
+  if (into.msg && h.flags & relabeled) into.msg->set_relabeled((h.flags & relabeled_p2p) != 0);
   into.slot = h.slot;
   into.sole_receiver = h.flags & sole_receiver;
   bytes.remove_prefix(texts + h.size);

@@ -40,7 +40,7 @@ message_ptr without_control_properties(const message& m) {
   message_ptr copy = message::make(
       std::string(m.v3_body()) + kept,
       {static_cast<uint32_t>(kept.size()), m.qos(), m.retain(), m.expires_ms(), m.stamp()});
-  if (m.is_relabeled()) copy->set_relabeled();
+  if (m.is_relabeled()) copy->set_relabeled(m.is_relabeled_p2p());
   return copy;
 }
 

@@ -100,6 +100,7 @@ message_ptr message::under(std::string_view topic) const {
   message_ptr made = make({topic, payload(), qos_, retain_, props, 0});
   made.m_->expires_ms_ = expires_ms_;
   made.m_->stamp_ = stamp_;
+  if (relabeled_ && topic == this->topic()) made->set_relabeled(relabeled_p2p_);
   return made;
 }
 

@@ -72,7 +72,12 @@ class message {
   // A backend has routed it by another topic than the one that receivers see (mqttRealTopic), so
   // their permissions say nothing about topic(). Set before the message is shared.
   bool is_relabeled() const { return relabeled_; }
-  void set_relabeled() const { relabeled_ = true; }
+  // That other topic was a point-to-point one, so it has come through no subscription.
+  bool is_relabeled_p2p() const { return relabeled_p2p_; }
+  void set_relabeled(bool is_p2p) const {
+    relabeled_ = true;
+    relabeled_p2p_ = is_p2p;
+  }
   // When it expires, in milliseconds of the broker's clock; `never` without an expiry.
   uint64_t expires_ms() const { return expires_ms_; }
   bool expired(uint64_t now_ms) const { return now_ms >= expires_ms_; }
@@ -139,7 +144,7 @@ class message {
   uint16_t topic_size_ = 0;
   uint8_t qos_ = 0;
   bool retain_ : 1 = false;
-  mutable bool relabeled_ : 1 = false;
+  mutable bool relabeled_ : 1 = false, relabeled_p2p_ : 1 = false;
   mutable uint64_t number_ = 0;
   mutable uint64_t stamp_ = 0;
   uint64_t expires_ms_ = never;  // must be the last member, see encode_v3

@@ -127,7 +127,7 @@ void ingress::route(rules::inject& in, const caf::typed_response_promise<rules::
     core::shared_text route;
     if (!m.shown_topic.empty()) {
       route = core::shared_text(m.topic);
-      msg->set_relabeled();
+      msg->set_relabeled(!node_context::p2p_target(m.topic).empty());
     }
     publish_item item{std::move(msg), slot++, std::move(route)};
     r.omit_control_properties(item);

@@ -82,6 +82,9 @@ struct node_topology {
       return {};
     return topic.substr(slash + 5);
   }
+  static bool is_p2p(const mqtt::message& m) {
+    return m.is_relabeled_p2p() || !p2p_target(m.topic()).empty();
+  }
 };
 
 // For shards and peers.

@@ -61,7 +61,7 @@ std::function<void(Argument)> backlog::later(F f) {
 // A purge filters the pages one by one, and then the other messages. Until it has ended, a filter
 // keeps the messages from the receiver, and tells how many of the first ones it is about.
 struct backlog::purge_scan {
-  std::shared_ptr<topic_filter> wants;
+  std::shared_ptr<message_filter> wants;
   uint64_t page = 0;  // the last one that was filtered
   std::vector<std::vector<uint64_t>> unread = {};
   absl::flat_hash_set<uint64_t> unwanted = {};
@@ -260,7 +260,7 @@ backlog::result backlog::pass_on(std::vector<core::delivery> all, core::tally& t
   const uint64_t now_ms = home_->now_ms();
   for (size_t i = 0; i < all.size(); ++i) {
     core::delivery& d = all[i];
-    const auto allows = [&](const filter& f) { return i >= f.left || (*f.wants)(d.msg->topic()); };
+    const auto allows = [&](const filter& f) { return i >= f.left || (*f.wants)(*d.msg); };
     const bool is_wanted = std::ranges::all_of(filters_, allows);
     if (d.msg->expired(now_ms)) {
       drop_from_backlog(std::move(d), t, &core::tally::expired);
@@ -313,13 +313,13 @@ void backlog::sweep(core::sweep_step& step, core::tally& t) {
   drop_unread(gone.names, t, &core::tally::expired);
 }
 
-void backlog::keep_only(topic_filter f) {
-  filters_.push_back({waiting_.size(), std::make_shared<topic_filter>(std::move(f))});
+void backlog::keep_only(message_filter f) {
+  filters_.push_back({waiting_.size(), std::make_shared<message_filter>(std::move(f))});
 }
 
-void backlog::purge(topic_filter f, core::tally& t) {
+void backlog::purge(message_filter f, core::tally& t) {
   note_erased(waiting_.erase_recent_if([&](const core::delivery& d) {
-    if (f(d.msg->topic())) return false;
+    if (f(*d.msg)) return false;
     drop_from_backlog(core::delivery(d), t, &core::tally::refused);
     return true;
   }));
@@ -338,8 +338,8 @@ void backlog::purge_page(uint64_t page) {
   const auto read_messages = [this, page](page_lists lists, core::tally&) {
     const auto check = [this, page, entries = lists.front()](const found_messages& found,
                                                              core::tally& t) {
-      const topic_filter& wants = *page_purges_.front()->wants;
-      const auto stays = [&](size_t i) { return !found[i] || wants(found[i]->topic()); };
+      const message_filter& wants = *page_purges_.front()->wants;
+      const auto stays = [&](size_t i) { return !found[i] || wants(*found[i]); };
       return take_changes(waiting_.take_filtered(entries, stays), t, page);
     };
     node_.disk->read(numbers_of(lists.front()), later<found_messages>(check));
@@ -357,8 +357,7 @@ void backlog::continue_purge(const std::shared_ptr<purge_scan>& scan) {
   }
   const auto check = [this, scan](const found_messages& found, core::tally& t) {
     for (size_t i = 0; i < found.size(); ++i)
-      if (found[i] && !(*scan->wants)(found[i]->topic()))
-        scan->unwanted.insert(scan->unread.back()[i]);
+      if (found[i] && !(*scan->wants)(*found[i])) scan->unwanted.insert(scan->unread.back()[i]);
     scan->unread.pop_back();
     if (scan->unread.empty()) {
       names gone;

@@ -32,7 +32,7 @@ index_size index_size_of(const routing_context& n);
 class backlog : public std::enable_shared_from_this<backlog> {
  public:
   using reason = uint64_t core::tally::*;
-  using topic_filter = std::function<bool(std::string_view topic)>;
+  using message_filter = std::function<bool(const mqtt::message&)>;
 
   struct result {
     std::vector<core::delivery> messages = {};  // which have left the backlog
@@ -87,10 +87,10 @@ class backlog : public std::enable_shared_from_this<backlog> {
   void drop_oldest(core::tally& t, reason why, size_t most = 1);
   void drop_expired(core::tally& t);  // of the first ones
   void sweep(core::sweep_step& step, core::tally& t);
-  // Of all that waits now, the receiver gets only the topics for which f returns true.
-  void keep_only(topic_filter f);
-  // Deletes the other topics without waiting for the receiver. It reads in the background.
-  void purge(topic_filter f, core::tally& t);
+  // Of all that waits now, the receiver gets only the messages for which f returns true.
+  void keep_only(message_filter f);
+  // Deletes the other ones without waiting for the receiver. It reads in the background.
+  void purge(message_filter f, core::tally& t);
   bool is_purging() const { return purges_ > 0; }
   // Tells the store which of its messages were dropped unread. Returns their names.
   std::vector<core::long_queue::name> write();
@@ -101,7 +101,7 @@ class backlog : public std::enable_shared_from_this<backlog> {
   using names = std::vector<core::long_queue::name>;
   struct filter {
     size_t left = 0;  // of the first messages
-    std::shared_ptr<topic_filter> wants;
+    std::shared_ptr<message_filter> wants;
   };
   struct purge_scan;
 

@@ -19,7 +19,14 @@ std::string session_key(uint64_t queue, char kind, std::string_view rest = {}) {
 }
 
 // Bits of a message's flags, above the QoS.
-enum : uint8_t { retain = 4, expires = 8, stamped = 16, with_properties = 32, relabeled = 64 };
+enum : uint8_t {
+  retain = 4,
+  expires = 8,
+  stamped = 16,
+  with_properties = 32,
+  relabeled = 64,
+  relabeled_p2p = 128
+};
 
 }  // namespace
 
@@ -124,7 +131,8 @@ void append_message(const mqtt::message& m, int64_t clock_ms, std::string& out) 
   put_number(out,
              static_cast<uint8_t>(m.qos() | (m.retain() ? retain : 0) | (may_expire ? expires : 0) |
                                   (m.stamp() ? stamped : 0) | (properties ? with_properties : 0) |
-                                  (m.is_relabeled() ? relabeled : 0)));
+                                  (m.is_relabeled() ? relabeled : 0) |
+                                  (m.is_relabeled_p2p() ? relabeled_p2p : 0)));
   if (may_expire) put_number(out, static_cast<int64_t>(m.expires_ms()) + clock_ms);
   if (m.stamp()) put_number(out, m.stamp());
   if (properties) put_number(out, properties);
@@ -143,7 +151,7 @@ mqtt::message_ptr take_message(byte_reader& in, int64_t clock_ms) {
   if (flags & with_properties) f.properties_size = in.number<uint32_t>();
   const std::string_view bytes = in.string();
   auto m = in.whole() && f.qos <= 2 ? mqtt::message::make(bytes, f) : mqtt::message_ptr();
-  if (m && flags & relabeled) m->set_relabeled();
+  if (m && flags & relabeled) m->set_relabeled((flags & relabeled_p2p) != 0);
   return m;
 }
 

@@ -194,13 +194,14 @@ void apply_placeholders(client_host& s, login& l) {
   l.check_deliveries();
 }
 
-// Whether a topic is one that the session subscribes to now, or withholds.
-std::function<bool(std::string_view)> wanted_topics(session_base& s) {
+// Whether a message is for this client alone, or on a topic that it subscribes to or withholds.
+session_storage::message_filter wanted_messages(session_base& s) {
   std::vector<core::filter_ptr> all;
   for (const auto& [filter, subscription] : s.state().subscriptions()) all.push_back(filter);
   for (const withheld_filter& f : withheld_filters(s)) all.emplace_back(f.filter);
-  return [all = std::move(all), id = std::string(s.client_id())](std::string_view topic) {
-    if (node_context::p2p_target(topic) == id) return true;
+  return [all = std::move(all), id = std::string(s.client_id())](const mqtt::message& m) {
+    const std::string_view topic = m.topic();
+    if (m.is_relabeled_p2p() || node_context::p2p_target(topic) == id) return true;
     return std::any_of(all.begin(), all.end(), [&](const core::filter_ptr& filter) {
       const auto shared = mqtt::parse_shared(filter.view());
       return mqtt::matches(shared ? shared->filter : filter.view(), topic);
@@ -209,7 +210,7 @@ std::function<bool(std::string_view)> wanted_topics(session_base& s) {
 }
 
 // The client is offline. The other messages in flight keep their stored sequence numbers.
-void drop_from_memory(client_host& s, const session_storage::topic_filter& is_wanted) {
+void drop_from_memory(client_host& s, const session_storage::message_filter& is_wanted) {
   using stage = core::outgoing::stage;
   core::outgoing& queue = s.state().to_client;
   std::vector<core::copied> wanted;
@@ -217,7 +218,7 @@ void drop_from_memory(client_host& s, const session_storage::topic_filter& is_wa
   core::tally dropped, restored;
   uint64_t first_sequence = queue.first_sequence();
   queue.for_each_from(0, [&](const core::delivery& d, stage at, bool in_flight) {
-    if (at != stage::published || is_wanted(d.msg->topic())) {
+    if (at != stage::published || is_wanted(*d.msg)) {
       wanted.push_back({d, at, in_flight});
     } else {
       if (core::is_loan(d.share)) {
@@ -243,7 +244,7 @@ void drop_from_memory(client_host& s, const session_storage::topic_filter& is_wa
 // The returning client gets no queued message that its subscriptions do not match any more.
 void drop_unwanted(client_host& s) {
   s.state().forget_exchanges();
-  const auto is_wanted = with_purge_log(s.client_id(), wanted_topics(s));
+  const auto is_wanted = with_purge_log(s.client_id(), wanted_messages(s));
   if (s.status().is_stored()) s.storage().keep_only(s, is_wanted);
   drop_from_memory(s, is_wanted);
 }
@@ -252,7 +253,7 @@ void drop_unwanted(client_host& s) {
 // not keep others out of its queue until it returns.
 void purge_queue(client_host& s) {
   if (s.state().expiry_s() == 0) return;
-  const auto is_wanted = with_purge_log(s.client_id(), wanted_topics(s));
+  const auto is_wanted = with_purge_log(s.client_id(), wanted_messages(s));
   if (!s.storage().purge(s, is_wanted)) drop_from_memory(s, is_wanted);
 }
 
@@ -391,9 +392,8 @@ void apply_rights(client_host& s, const connect_request& r) {
 }
 
 void drop_p2p_messages(client_host& s) {
-  const auto is_wanted = with_purge_log(s.client_id(), [](std::string_view topic) {
-    return node_context::p2p_target(topic).empty();
-  });
+  const auto is_wanted = with_purge_log(
+      s.client_id(), [](const mqtt::message& m) { return !node_context::is_p2p(m); });
   drop_from_memory(s, is_wanted);
   if (s.status().is_stored()) s.storage().purge(s, is_wanted);
   s.connects().set_purges_p2p(is_purging_on_disk(s));
@@ -478,7 +478,7 @@ std::function<bool(std::string_view)> may_inherit(const client& c, std::string_v
   if (v.code != reason::success) return {};
   if (!v.role || !v.role->enforced()) return all;
   return [&s, r = std::make_shared<access::rights>(v.role, who),
-          is_wanted = wanted_topics(s)](std::string_view t) {
+          is_wanted = wanted_messages(s)](std::string_view t) {
     return r->may_subscribe(t).allowed || is_automatic(s, t) ||
            (!mqtt::has_wildcard(t) && is_wanted(t));
   };

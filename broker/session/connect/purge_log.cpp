@@ -30,11 +30,11 @@ void log_purge(std::string_view client_id, uint64_t messages) {
     log::warn("messages_purged", {{"client_id", client_id}, {"messages", messages}});
 }
 
-std::function<bool(std::string_view)> with_purge_log(
-    std::string_view client_id, std::function<bool(std::string_view)> is_wanted) {
+std::function<bool(const mqtt::message&)> with_purge_log(
+    std::string_view client_id, std::function<bool(const mqtt::message&)> is_wanted) {
   return [count = std::make_shared<purge_count>(client_id),
-          is_wanted = std::move(is_wanted)](std::string_view topic) {
-    if (is_wanted(topic)) return true;
+          is_wanted = std::move(is_wanted)](const mqtt::message& m) {
+    if (is_wanted(m)) return true;
     count->add();
     return false;
   };

@@ -125,6 +125,7 @@ bool withheld_messages::holds(const core::delivery& d) const {
   const auto any = [this](const auto& applies) { return std::ranges::any_of(filters_, applies); };
   if (d.share != 0)
     return any([&](const suspension& f) { return f.share == core::group_share(d.share); });
+  if (node_context::is_p2p(*d.msg)) return false;
   // Its topic does not tell which subscription has matched it.
   if (d.msg->is_relabeled())
     return any([&](const suspension& f) { return (f.share != 0) == d.of_group; });
@@ -133,7 +134,7 @@ bool withheld_messages::holds(const core::delivery& d) const {
   const auto matches = [&](const suspension& f) {
     return (f.share != 0 || !d.of_group) && mqtt::matches(f.topics, topic);
   };
-  if (!any(matches) || !node_context::p2p_target(topic).empty()) return false;
+  if (!any(matches)) return false;
   return std::ranges::none_of(session_.state().subscriptions(), [&](const auto& entry) {
     const std::string_view text = entry.first.view();
     const auto shared = mqtt::parse_shared(text);

@@ -24,7 +24,7 @@ class session_base;
 class session_storage {
  public:
   using amount = core::amount;
-  using topic_filter = std::function<bool(std::string_view topic)>;
+  using message_filter = std::function<bool(const mqtt::message&)>;
 
   virtual ~session_storage() = default;
   virtual bool is_durable() const { return false; }
@@ -85,12 +85,12 @@ class session_storage {
   virtual bool refuses_messages() const { return false; }
   // Gives core::outgoing more messages, now or when they have been read.
   virtual void refill(client_host&) {}
-  // Of the present backlog, the client gets only the topics that pass the filter.
+  // Of the present backlog, the client gets only the messages that pass the filter.
   // NOLINTNEXTLINE(performance-unnecessary-value-param): overrides move from it
-  virtual void keep_only(client_host&, topic_filter) {}
+  virtual void keep_only(client_host&, message_filter) {}
   // The client has lost a subscription, and was disconnected: deletes the backlog's messages that
   // do not pass the filter. True: the storage also sees to those in core::outgoing.
-  virtual bool purge(client_host&, const topic_filter&) { return false; }
+  virtual bool purge(client_host&, const message_filter&) { return false; }
   // The message is about to leave the queue unsent. True: the storage keeps a copy, which returns
   // to the queue after a crash or with return_set_aside(), which puts it ahead of the backlog.
   virtual bool set_aside(client_host&, const core::delivery&) { return false; }

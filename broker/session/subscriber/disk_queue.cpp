@@ -353,11 +353,11 @@ void disk_queue::give(backlog::result r, core::tally& t) {
     deliveries_.count(t);
 }
 
-void disk_queue::keep_only(const backlog::topic_filter& f) {
+void disk_queue::keep_only(const backlog::message_filter& f) {
   if (rest_) for_each_part([&f](backlog& part) { part.keep_only(f); });
 }
 
-void disk_queue::purge(const backlog::topic_filter& f) {
+void disk_queue::purge(const backlog::message_filter& f) {
   if (!rest_) return;
   core::tally t;
   for_each_part([&](backlog& part) { part.purge(f, t); });

@@ -56,8 +56,8 @@ class disk_queue {
   // Gives core::outgoing more messages when it has few, at once or when the disk has answered.
   void refill();
   // As in backlog.
-  void keep_only(const backlog::topic_filter& f);
-  void purge(const backlog::topic_filter& f);
+  void keep_only(const backlog::message_filter& f);
+  void purge(const backlog::message_filter& f);
   void take_shared(uint32_t share, backlog& to);
   // Those messages precede the backlog.
   void return_set_aside();

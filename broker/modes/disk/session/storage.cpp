@@ -128,9 +128,9 @@ bool disk_storage::has_open_writes() const { return node_.disk->count().requests
 
 void disk_storage::refill(client_host& s) { backlog_of(s).refill(); }
 
-void disk_storage::keep_only(client_host& s, topic_filter f) { backlog_of(s).keep_only(f); }
+void disk_storage::keep_only(client_host& s, message_filter f) { backlog_of(s).keep_only(f); }
 
-bool disk_storage::purge(client_host& s, const topic_filter& f) {
+bool disk_storage::purge(client_host& s, const message_filter& f) {
   backlog_of(s).purge(f);
   return false;
 }

@@ -57,8 +57,8 @@ class disk_storage final : public session_storage {
   void arrived(session_base& s, deliver& d, core::outgoing::limits& l) override;
   bool refuses_messages() const override { return node_.disk->count().refuses; }
   void refill(client_host& s) override;
-  void keep_only(client_host& s, topic_filter f) override;
-  bool purge(client_host& s, const topic_filter& f) override;
+  void keep_only(client_host& s, message_filter f) override;
+  bool purge(client_host& s, const message_filter& f) override;
   bool set_aside(client_host& s, const core::delivery& d) override;
   void return_set_aside(client_host& s) override;
   void progress(session_base& s, core::tally& t) override;

@@ -114,7 +114,7 @@ class inbox_storage final : public session_storage {
                                                : core::store_space{.limit = core::unlimited};
   }
   void refill(client_host& s) override { session_link::of(s)->refill(); }
-  void keep_only(client_host& s, topic_filter f) override {
+  void keep_only(client_host& s, message_filter f) override {
     session_link::of(s)->keep_only(std::move(f));
   }
   bool set_aside(client_host& s, const core::delivery& d) override {
@@ -131,7 +131,7 @@ class inbox_storage final : public session_storage {
   bool has_retransmissions(session_base& s) const override {
     return session_link::of(s)->inbox_cursor().has_retransmissions();
   }
-  bool purge(client_host&, const topic_filter&) override { return true; }  // the release does it
+  bool purge(client_host&, const message_filter&) override { return true; }  // the release does it
   void progress(session_base& s, core::tally&) override { session_link::of(s)->report(); }
   void dropped(session_base& s, std::string_view reason, uint64_t count) override {
     const owner_drops d{postgresql::key_of(s.client_id()), static_cast<int64_t>(s.status().queue),

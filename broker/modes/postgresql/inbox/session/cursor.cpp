@@ -134,7 +134,7 @@ uint64_t cursor::messages_from(const entry& popped) const {
   return all < passed ? with_gaps : std::min(with_gaps, all - passed + 1);
 }
 
-void cursor::keep_only(std::function<bool(std::string_view)> filter) {
+void cursor::keep_only(std::function<bool(const mqtt::message&)> filter) {
   filter_ = std::move(filter);
   filter_end_ = next_;
 }
@@ -180,9 +180,8 @@ uint64_t core::tally::*cursor::why_dropped(const entry& e, const core::outgoing&
                                            const policy& p) const {
   const bool was_sent = e.position < loaded_.sent;
   if (!e.what.msg) return &core::tally::session_ended;
-  if (filter_ && e.position < filter_end_ && !filter_(e.what.msg->topic()))
-    return &core::tally::refused;
-  if (e.position < inherited_end_ && !node_context::p2p_target(e.what.msg->topic()).empty())
+  if (filter_ && e.position < filter_end_ && !filter_(*e.what.msg)) return &core::tally::refused;
+  if (e.position < inherited_end_ && node_context::is_p2p(*e.what.msg))
     return &core::tally::refused;
   if (e.what.msg->expired(p.now_ms) && (!was_sent || sent_is_estimate_))  // [MQTT-4.3.3-7]
     return &core::tally::expired;

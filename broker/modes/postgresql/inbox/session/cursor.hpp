@@ -89,8 +89,8 @@ class cursor {
     for (size_t i = 0; i < shares_.size(); ++i)
       if (is_in_flight(shares_[i].sequence, to_client)) f(shares_[i].share);
   }
-  // Of the messages in the inbox now, only those pass that have such a topic.
-  void keep_only(std::function<bool(std::string_view topic)> filter);
+  // Of the messages in the inbox now, only those pass for which it returns true.
+  void keep_only(std::function<bool(const mqtt::message&)> filter);
   bool is_filtering() const { return filter_ && position() < filter_end_; }
   // A PUBREL waits for the PUBRECs of all earlier messages, which clients must send in order.
   // A PUBREC has come. Its PUBREL follows from committed().
@@ -206,7 +206,7 @@ class cursor {
   uint64_t urgent_acked_;  // the last one that was reported as urgent
   progress committed_;
   bool has_pubrec_ = false;
-  std::function<bool(std::string_view)> filter_;
+  std::function<bool(const mqtt::message&)> filter_;
   uint64_t filter_end_ = 0, inherited_end_ = 0;
 };
 

@@ -72,7 +72,7 @@ class session_link final : public session_hook, private subscription_rounds::eff
   void when_subscribed(subscribed response);
   size_t backlog() const { return cursor_.next() - cursor_.position(); }
   const cursor& inbox_cursor() const { return cursor_; }
-  void keep_only(session_storage::topic_filter f) { cursor_.keep_only(std::move(f)); }
+  void keep_only(session_storage::message_filter f) { cursor_.keep_only(std::move(f)); }
   void set_aside(const core::delivery& d);  // which the cursor has just passed on
   void return_aside();
   void refill();

@@ -10,7 +10,7 @@ namespace {
 // Of a delivery.
 constexpr uint8_t qos_bits = 3, retain_bit = 4, identifiers_bit = 8, retained_copy_bit = 16;
 // Of a message, beside the first two above.
-constexpr uint8_t expires_bit = 8, properties_bit = 16, relabeled_bit = 32;
+constexpr uint8_t expires_bit = 8, properties_bit = 16, relabeled_bit = 32, relabeled_p2p_bit = 64;
 constexpr uint8_t will_version = 1;
 
 mqtt::message_ptr unpack_message(byte_reader& in, int64_t offset_ms) {
@@ -23,7 +23,7 @@ mqtt::message_ptr unpack_message(byte_reader& in, int64_t offset_ms) {
   if ((flags & properties_bit) != 0) f.properties_size = in.number<uint32_t>();
   const std::string_view bytes = in.string();
   auto m = in.whole() && f.qos <= 2 ? mqtt::message::make(bytes, f) : mqtt::message_ptr();
-  if (m && (flags & relabeled_bit) != 0) m->set_relabeled();
+  if (m && (flags & relabeled_bit) != 0) m->set_relabeled((flags & relabeled_p2p_bit) != 0);
   return m;
 }
 
@@ -40,7 +40,8 @@ void pack_message(const mqtt::message& m, int64_t offset_ms, std::string& out) {
   put_number(out, static_cast<uint8_t>(m.qos() | (m.retain() ? retain_bit : 0) |
                                        (expires ? expires_bit : 0) |
                                        (properties != 0 ? properties_bit : 0) |
-                                       (m.is_relabeled() ? relabeled_bit : 0)));
+                                       (m.is_relabeled() ? relabeled_bit : 0) |
+                                       (m.is_relabeled_p2p() ? relabeled_p2p_bit : 0)));
   if (expires) put_number(out, expiry_of(m, offset_ms));
   if (properties != 0) put_number(out, properties);
   put_string(out, m.bytes());

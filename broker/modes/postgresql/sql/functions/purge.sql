@@ -6,16 +6,18 @@ CREATE FUNCTION little_endian_int(bytes bytea, at int) RETURNS int LANGUAGE sql 
     + get_byte(bytes, at + 3) * 16777216 $$;
 
 -- Reads the delivery at offset `at` of a chunk (broker/modes/postgresql/inbox/store/pack.cpp).
+-- A relabeled point-to-point message gets an empty topic, which every session wants.
 CREATE FUNCTION read_delivery(pack bytea, INOUT at int, OUT topic text) LANGUAGE plpgsql AS $$
 DECLARE
   has_identifiers constant int := 8; has_expiry constant int := 8; has_properties constant int := 16;
-  flags int;
+  is_relabeled_p2p constant int := 64; flags int;
 BEGIN
   at := at + CASE WHEN get_byte(pack, at) & has_identifiers = 0 THEN 1
                   ELSE 5 + little_endian_int(pack, at + 1) END;
   flags := get_byte(pack, at);
   at := at + 1 + 8 * (flags & has_expiry <> 0)::int + 4 * (flags & has_properties <> 0)::int;
   topic := encode(substr(pack, at + 7, get_byte(pack, at + 4) * 256 + get_byte(pack, at + 5)), 'escape');
+  IF flags & is_relabeled_p2p <> 0 THEN topic := ''; END IF;
   at := at + 4 + little_endian_int(pack, at);
 END $$;
 
@@ -50,7 +52,7 @@ BEGIN
     IF d.topic IS DISTINCT FROM topic THEN
       IF is_out_of_time() THEN run.count := run.count + remaining; at := length(pack); EXIT; END IF;
       topic := d.topic;
-      is_wanted := matches_any(filters, topic);
+      is_wanted := topic = '' OR matches_any(filters, topic);
     END IF;
     IF is_wanted AND k.last - remaining >= acked THEN
       run.count := run.count + 1;

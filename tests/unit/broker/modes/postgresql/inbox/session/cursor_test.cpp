@@ -263,7 +263,7 @@ TEST_F(Cursor, DropsTheOldestBeyondTheBacklogButNothingInFlight) {
 
 TEST_F(Cursor, AFilterAppliesToWhatWasInTheInboxWhenItWasSet) {
   resume({.next = 2});
-  cursor_->keep_only([](std::string_view topic) { return topic == "b"; });
+  cursor_->keep_only([](const mqtt::message& m) { return m.topic() == "b"; });
   fetch({make_chunk(0, "ab"), make_chunk(2, "a")});
   EXPECT_EQ(sent(), "b2 a3");
   EXPECT_EQ(tally_.refused, 1u);
