@@ -107,7 +107,9 @@ class inbox_storage final : public session_storage {
 
   bool has_own_sweep() const override { return true; }
   bool has_back_pressure() const override { return true; }
-  amount backlog(session_base& s) override { return {.messages = session_link::of(s)->backlog()}; }
+  amount backlog(session_base& s) override {
+    return {.messages = session_link::of(s)->inbox_cursor().unsent_messages()};
+  }
   // The database decides what a queue takes, so only a cap matters here.
   core::store_space space(session_base& s) const override {
     return s.node().in_force().has_queue_cap() ? core::store_space{}
@@ -126,7 +128,10 @@ class inbox_storage final : public session_storage {
     if (s.connection() || has_retransmissions(s)) session_link::of(s)->return_aside();
   }
   bool takes_long_queue(session_base& s, const amount& length) const override {
-    return length.bytes < shared_.limits(s.node().in_force()).space_max / 2;
+    const core::store_space space{
+        .used = {0, shared_.store->queued_bytes()},
+        .limit = {core::unlimited.messages, shared_.limits(s.node().in_force()).space_max}};
+    return space.takes(length);
   }
   bool has_retransmissions(session_base& s) const override {
     return session_link::of(s)->inbox_cursor().has_retransmissions();

@@ -125,13 +125,13 @@ cursor::entry cursor::pop() {
   return e;
 }
 
-// The entry that pop() has just returned, and all later ones.
-uint64_t cursor::messages_from(const entry& popped) const {
-  const uint64_t with_gaps = next_ - popped.position;
+// From this position on, without gaps. `popped`: so many of them have left the buffer.
+uint64_t cursor::messages_from(uint64_t first, uint64_t popped) const {
+  const uint64_t with_gaps = next_ - first;
   if (!loaded_messages_) return with_gaps;
   const uint64_t all = *loaded_messages_ + (next_ - loaded_.next);
   const uint64_t passed = acked_in_first_chunk_ + popped_;
-  return all < passed ? with_gaps : std::min(with_gaps, all - passed + 1);
+  return all < passed ? with_gaps : std::min(with_gaps, all - passed + popped);
 }
 
 void cursor::keep_only(std::function<bool(const mqtt::message&)> filter) {
@@ -189,7 +189,8 @@ uint64_t core::tally::*cursor::why_dropped(const entry& e, const core::outgoing&
   if (was_sent || e.what.exempt || e.what.share != 0) return nullptr;
   // What has come for a connected client and fits into its window was never queued.
   const uint64_t window = e.position < loaded_.next ? 0 : to_client.client().window;
-  const uint64_t unfinished = messages_from(e) + std::min<uint64_t>(window, to_client.in_flight());
+  const uint64_t unfinished =
+      messages_from(e.position, 1) + std::min<uint64_t>(window, to_client.in_flight());
   return unfinished > window && unfinished - window > p.backlog_max ? &core::tally::queue_full
                                                                     : nullptr;
 }

@@ -120,6 +120,7 @@ class cursor {
   bool sent_is_estimate() const { return sent_is_estimate_ && has_retransmissions(); }
 
   uint64_t position() const { return buffer_.empty() ? fetched_ : buffer_[0].position; }
+  uint64_t unsent_messages() const { return messages_from(position(), 0); }
   uint64_t last_popped() const { return last_popped_; }  // a position
   uint64_t first_unsent() const { return std::max(position(), loaded_.sent); }
   uint64_t acked() const { return reported_.acked; }
@@ -157,7 +158,7 @@ class cursor {
   bool has_room() const;
   void unpack_copies();
   entry pop();
-  uint64_t messages_from(const entry& popped) const;
+  uint64_t messages_from(uint64_t first, uint64_t popped) const;
   uint64_t core::tally::*why_dropped(const entry& e, const core::outgoing& to_client,
                                      const policy& p) const;
   void send_one(entry e, core::outgoing& to_client, const policy& p, std::string& out,
