@@ -401,9 +401,10 @@ void drop_p2p_messages(client_host& s) {
 
 void begin_withholding(client_host& s, const client& c) {
   login* l = c.login();
-  for (const withheld_filter& f :
-       find_due_filters(s, l ? l->role() : nullptr, c.checked_user(), l).restored)
-    restore_withheld(s, f.placeholder);
+  const due_filters due = find_due_filters(s, l ? l->role() : nullptr, c.checked_user(), l);
+  for (const withheld_filter& f : due.restored) restore_withheld(s, f.placeholder);
+  // A claim returns only so many messages.
+  if (!due.restored.empty() && s.status().is_stored()) s.storage().return_set_aside(s);
   if (l) apply_placeholders(s, *l);
 }
 

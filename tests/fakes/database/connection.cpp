@@ -97,7 +97,8 @@ class database_connection::store final : public inbox::shared_store {
   void set_aside(const std::vector<inbox::withheld_chunk>&, reply<bool>) override {
     DUNLIN_INVARIANT(false);  // no simulation changes a role
   }
-  void return_aside(const inbox::return_request&, reply<inbox::return_result>) override {
+  void return_aside(const std::vector<inbox::return_request>&,
+                    reply<std::vector<inbox::return_result>>) override {
     DUNLIN_INVARIANT(false);
   }
   void return_held(const inbox::absent_member& m, reply<int64_t> done) override {

@@ -99,7 +99,8 @@ class postgresql_store : public shared_store {
   void match(match_request r, reply<match_result> done) override;
   void append(std::shared_ptr<const append_request> r, reply<append_result> done) override;
   void set_aside(const std::vector<withheld_chunk>& all, reply<bool> done) override;
-  void return_aside(const return_request& r, reply<return_result> done) override;
+  void return_aside(const std::vector<return_request>& all,
+                    reply<std::vector<return_result>> done) override;
   void poll(poll_request r, reply<poll_result> done) override;
   void take(std::vector<take_request> all, queue_limits limits,
             reply<std::vector<take_result>> done) override;
@@ -365,16 +366,22 @@ void postgresql_store::set_aside(const std::vector<withheld_chunk>& all, reply<b
   db_.sessions().write("set_aside", std::move(p), {confirm, postgresql::call_mode::postpone});
 }
 
-void postgresql_store::return_aside(const return_request& r, reply<return_result> done) {
+void postgresql_store::return_aside(const std::vector<return_request>& all,
+                                    reply<std::vector<return_result>> done) {
+  using request = return_request;
   const auto decode = [](result_reader& in) {
-    return return_result{.cut = static_cast<uint64_t>(in.int64()),
+    std::vector<return_result> results;
+    while (!in.empty())
+      results.push_back({.cut = static_cast<uint64_t>(in.int64()),
                          .next = static_cast<uint64_t>(in.int64()),
-                         .has_more = in.int64() != 0};
+                         .has_more = in.int64() != 0});
+    return results;
   };
-  parameters p(named("owner_id", r.of.id), named("owner_claim", r.of.claim),
-               named("reported", static_cast<int64_t>(r.acked)),
-               named("reached", static_cast<int64_t>(r.position)),
-               named("unsent", static_cast<int64_t>(r.unsent)));
+  parameters p(named("ids", column<key>(all, [](const request& r) { return r.of.id; })),
+               named("claims", column<int64_t>(all, [](const request& r) { return r.of.claim; })),
+               named("acks", column<int64_t>(all, &request::acked)),
+               named("positions", column<int64_t>(all, &request::position)),
+               named("unsents", column<int64_t>(all, &request::unsent)));
   db_.sessions().write("return_aside", std::move(p), decoded_write(std::move(done), decode));
 }
 

@@ -456,7 +456,9 @@ class shared_store {
   virtual void match(match_request r, reply<match_result> done) = 0;
   virtual void append(std::shared_ptr<const append_request> r, reply<append_result> done) = 0;
   virtual void set_aside(const std::vector<withheld_chunk>& all, reply<bool> done) = 0;
-  virtual void return_aside(const return_request& r, reply<return_result> done) = 0;
+  // It may serve only the first ones.
+  virtual void return_aside(const std::vector<return_request>& all,
+                            reply<std::vector<return_result>> done) = 0;
   virtual void poll(poll_request r, reply<poll_result> done) = 0;
   virtual void take(std::vector<take_request> all, queue_limits limits,
                     reply<std::vector<take_result>> done) = 0;

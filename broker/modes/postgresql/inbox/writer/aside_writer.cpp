@@ -1,5 +1,6 @@
 #include "broker/modes/postgresql/inbox/writer/aside_writer.hpp"
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
@@ -14,17 +15,25 @@ void aside_writer::put_back(const return_request& r,
   returns_.emplace_back(r, std::move(done));
 }
 
+void aside_writer::flush_returns() {
+  constexpr size_t returns_max = 500;
+  if (is_returning_ || returns_.empty()) return;
+  std::vector<return_request> all(std::min(returns_.size(), returns_max));
+  for (size_t i = 0; i < all.size(); ++i) all[i] = returns_[i].first;
+  is_returning_ = true;
+  const auto returned = [this](const std::vector<return_result>& results) {
+    for (const return_result& r : results) {
+      returns_.front().second(r);
+      returns_.pop_front();
+    }
+    is_returning_ = false;
+  };
+  co_.store().return_aside(all, co_.reply<std::vector<return_result>>(returned));
+}
+
 void aside_writer::flush() {
   constexpr size_t chunks_max = 1000, bytes_max = 1 << 20;
-  if (!is_returning_ && !returns_.empty()) {
-    is_returning_ = true;
-    const auto returned = [this](const return_result& result) {
-      returns_.front().second(result);
-      returns_.pop_front();
-      is_returning_ = false;
-    };
-    co_.store().return_aside(returns_.front().first, co_.reply<return_result>(returned));
-  }
+  flush_returns();
   if (is_writing_ || waiting_.empty()) return;
   std::vector<withheld_chunk> all;
   std::vector<std::function<void()>> replies;

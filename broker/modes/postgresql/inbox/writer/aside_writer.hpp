@@ -24,6 +24,8 @@ class aside_writer {
     std::function<void()> committed;
   };
 
+  void flush_returns();
+
   coordinator& co_;
   std::deque<request> waiting_;
   std::deque<std::pair<return_request, std::function<void(const return_result&)>>> returns_;

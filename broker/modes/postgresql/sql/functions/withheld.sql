@@ -114,14 +114,13 @@ BEGIN
   RETURN s;
 END $$;
 
--- For an owner. Returns where it has cut the inbox, its end, and whether more is left aside.
-CREATE FUNCTION return_aside(n int, owner_id uuid, owner_claim bigint, reported bigint, reached bigint,
-                             unsent bigint)
-RETURNS bytea LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off AS $$
+-- Returns where it has cut the inbox, its end, and whether more is left aside.
+CREATE FUNCTION return_to_owner(owner_id uuid, owner_claim bigint, reported bigint, reached bigint,
+                                unsent bigint) RETURNS bytea LANGUAGE plpgsql AS $$
 DECLARE before session; s session; cut bigint := reached;
 BEGIN
   SELECT * INTO before FROM session WHERE id = owner_id AND claim = owner_claim FOR UPDATE;
-  IF NOT FOUND THEN RETURN int8send(0) || int8send(0) || int8send(0); END IF;
+  IF NOT FOUND OR NOT has_withheld(before) THEN RETURN int8send(0) || int8send(0) || int8send(0); END IF;
   before.acked := reported;
   IF reached < unsent AND has_qos2(before.queue, reached, unsent) THEN cut := unsent; END IF;
   s := move_withheld(before, cut);
@@ -132,6 +131,22 @@ BEGIN
   RETURN int8send(cut) || int8send(s.next) || int8send(has_withheld(s)::int);
 END $$;
 
+-- For owners. The sessions that it has not reached in time have no result.
+CREATE FUNCTION return_aside(n int, ids uuid[], claims bigint[], acks bigint[], positions bigint[],
+                             unsents bigint[])
+RETURNS bytea LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off AS $$
+DECLARE result bytea := ''; began timestamptz;
+BEGIN
+  PERFORM lock_with_groups(ids);
+  began := clock_timestamp();
+  FOR i IN 1 .. cardinality(ids) LOOP
+    result := result || return_to_owner(ids[i], claims[i], acks[i], positions[i], unsents[i]);
+    EXIT WHEN clock_timestamp() > began + interval '100 ms';  -- other clients' claims are waiting
+  END LOOP;
+  RETURN result;
+END $$;
+
+COMMENT ON FUNCTION return_to_owner IS 'inherits';
 COMMENT ON FUNCTION cut_inbox IS 'inherits';
 COMMENT ON FUNCTION move_withheld IS 'inherits';
 COMMENT ON FUNCTION has_qos2 IS 'inherits';
