@@ -253,6 +253,8 @@ CREATE TABLE delayed(
   PRIMARY KEY (id)
 ) WITH (autovacuum_vacuum_scale_factor=0, autovacuum_vacuum_threshold=20000);
 CREATE INDEX delayed_due_idx ON delayed(due);
+CREATE INDEX delayed_unclaimed ON delayed(due) WHERE node IS NULL;
+CREATE INDEX delayed_claimed ON delayed(node, due) WHERE node IS NOT NULL;
 
 -- One row. Its lock makes versions visible in their order, so a reader needs only a cursor.
 CREATE TABLE item_version(

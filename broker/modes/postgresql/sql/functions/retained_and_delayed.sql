@@ -53,9 +53,11 @@ BEGIN
   DELETE FROM retained WHERE key = ANY(ARRAY(
     SELECT key FROM retained WHERE expires_ms <= (extract(epoch FROM now()) * 1000)::bigint
       LIMIT 1000 FOR UPDATE SKIP LOCKED));
+  UPDATE delayed SET node = NULL WHERE id = ANY(ARRAY(
+    SELECT id FROM delayed WHERE node = ANY(gone) ORDER BY node, due LIMIT 10000 FOR UPDATE SKIP LOCKED));
   WITH claimed AS (
     UPDATE delayed SET node = n WHERE id = ANY(ARRAY(
-      SELECT id FROM delayed WHERE due <= now() AND (node IS NULL OR node = ANY(gone))
+      SELECT id FROM delayed WHERE due <= now() AND node IS NULL
         ORDER BY due LIMIT most FOR UPDATE SKIP LOCKED)) RETURNING id, due)
     SELECT string_agg(int8send(id), '' ORDER BY due, id) INTO result FROM claimed;
   RETURN result;
