@@ -77,6 +77,9 @@ void command_link::load_replies() {
                  &node = session_.node()](std::vector<command::awaited_reply> all) {
     if (!all.empty() && replies->has_skipped_messages())
       log::warn("command_reply_skipped", {{"client_id", replies->client_id()}});
+    for (command::awaited_reply& r : all)
+      if (!*ended && succeeds_user(session_.client_side(), r.source.user()))
+        r.source.set_user(std::string(session_.user().user_name));
     const uint32_t most = node.in_force().commands.awaited_replies_max();
     for (command::operation& o : replies->end_load(std::move(all), most, command::clock::now()))
       *ended ? node.commands->run(std::move(o)) : commit(std::move(o));
