@@ -271,11 +271,11 @@ absl::StatusOr<bool> database_port::await_first_lease() {
   if (others) database_.set_address(others->address());
   core_runs_.count_down();
   std::error_code ignored;
-  const bool is_new = !std::filesystem::exists(id_file_, ignored);
+  has_new_disk_ = !std::filesystem::exists(id_file_, ignored);
   while (!database_.wait_for_lease(std::chrono::milliseconds(50))) {
     if (must_stop()) return false;
     if (const std::lock_guard lock(mutex_); !refusal_.ok()) return refusal_;
-    if (others && is_new && !database_.health().error.empty()) others->watch_seeds();
+    if (others && has_new_disk_ && !database_.health().error.empty()) others->watch_seeds();
   }
   const std::string id = postgresql::id_text(database_.cluster_id());
   // The file only guards against a mistake, so the node can do without it.
@@ -293,8 +293,8 @@ absl::StatusOr<bool> database_port::await_first_lease() {
   return true;
 }
 
-void database_port::follow() {
-  api_key_.note_file(started_);
+void database_port::follow(bool has_new_api_key) {
+  api_key_.note_file(started_, has_new_api_key && !has_new_disk_);
   database_.observe([this](const postgresql::cluster_view& view) { watch_nodes(view); });
   database_.observe_work([this](const postgresql::due_work& due) {
     bans_.follow(due.items);

@@ -2,7 +2,7 @@
 //
 //   database_port db(node, catalog, config, ...);  // before node.start_core()
 //   db.await_first_lease();  node.start_cluster();
-//   db.follow();  while (!db.has_joined()) ...;  ...  db.stop();
+//   db.follow(...);  while (!db.has_joined()) ...;  ...  db.stop();
 #pragma once
 
 #include <absl/status/statusor.h>
@@ -47,8 +47,8 @@ class database_port {
   absl::StatusOr<bool> await_first_lease();
   void reloaded(const loaded_config& now);
   // From here on it loads the catalog and the bans, and watches the other nodes. The node's core,
-  // rules and API are running.
-  void follow();
+  // rules and API are running. `has_new_api_key`: this process has generated its secret.
+  void follow(bool has_new_api_key);
   std::shared_ptr<rules::spool> shared_spool() const { return spool_; }
   // From here on the node's rules send what expelled nodes have left. It has loaded all its rules.
   void take_over_spools(spool::takeover::rule_source running);
@@ -84,6 +84,7 @@ class database_port {
   bool has_awaited_restore_ = false;  // belongs to the database's thread
   postgresql::database database_;
   const std::string id_file_;
+  bool has_new_disk_ = false;
   database_status status_;
   shared_items catalog_items_, bans_;
   shared_api_key api_key_;

@@ -160,6 +160,8 @@ class service final : public node_provider {
 absl::Status service::start() {
   const std::string& data_dir = config_.node().data_dir();
   if (auto s = prepare_data_dir(data_dir); !s.ok()) return s;
+  const bool had_api_key =
+      configuration::read_secret(configuration::generated_key_file(config_)).ok();
   if (auto s = configuration::write_generated_key(started_); !s.ok()) return s;
   storage::remove_abandoned_copies(data_dir);
   if (config_.store().sessions() != proto::Store::POSTGRESQL) {
@@ -194,7 +196,7 @@ absl::Status service::start() {
   }
   if (auto s = node_.start_cluster(); !s.ok()) return s;
   // The first client already finds what the clients of the other nodes want.
-  if (database_) database_->follow();
+  if (database_) database_->follow(!had_api_key);
   const auto has_joined = [this] {
     return node_.has_joined() && (!database_ || database_->has_joined());
   };
@@ -387,7 +389,7 @@ void service::reload_now() {
       outcome.warnings.push_back(std::string(s.message()));
     if (auto s = configuration::write_generated_key(reloader_.now()); !s.ok())
       outcome.warnings.push_back(std::string(s.message()));
-    if (database_) database_->api_key().note_file(reloader_.now());
+    if (database_) database_->api_key().note_file(reloader_.now(), /*replaces=*/true);
     adopt_api_key();
     read_api_keys();  // their files may have changed, too
     catalog_.record_users(reloader_.now().values);

@@ -30,12 +30,12 @@ shared_api_key::shared_api_key(postgresql::database& db, std::function<void()> c
                done(true);
              }) {}
 
-void shared_api_key::note_file(const loaded_config& c) {
+void shared_api_key::note_file(const loaded_config& c, bool replaces) {
   const proto::HttpKey* key = configuration::generated_key(c);
   const std::string before =
       std::exchange(own_, key ? configuration::secret_of(*key).value_or("") : "");
   if (own_.empty() || own_ == before) return;
-  if (!before.empty()) return replace(own_);
+  if (replaces) return replace(own_);
   ++offers_;
   items_.put_if_unchanged({to_key_item(own_)}, 0, [this](const absl::Status&) {
     items_.catch_up([this](int64_t) { --offers_; });

@@ -3,7 +3,7 @@
 // A node offers the secret of its file, and the first offer wins. Each node then writes the
 // cluster's secret into its file. If an operator replaces that file, so does every other node.
 //
-//   key.note_file(config);           // at the start and after a reload, when the file is written
+//   key.note_file(config, false);    // at the start and after a reload, when the file is written
 //   if (key.adopt(config)) ...       // after that, and after `changed`: the file has to be read
 #pragma once
 
@@ -23,7 +23,8 @@ class shared_api_key {
   shared_api_key(postgresql::database& db, std::function<void()> changed);
 
   // These two belong to the main thread.
-  void note_file(const loaded_config& c);
+  // `replaces`: a secret that this node has not used until now replaces that of the cluster.
+  void note_file(const loaded_config& c, bool replaces);
   bool adopt(const loaded_config& c);
 
   void follow(postgresql::due_work::version latest) { items_.follow(latest); }

@@ -129,6 +129,12 @@ def test_one_generated_key_works_on_every_node(deploy):
     assert [status(node, first) for node in nodes] == [401, 401]
     assert generated_key(one) == second
 
+    one.stop()
+    (one.data_dir / "admin.key").unlink()
+    third = generated_key(one.start())
+    wait_until(lambda: status(other, third) == 200, what="the key of a restart works")
+    assert [status(node, second) for node in nodes] == [401, 401]
+
 
 @deployments(POSTGRESQL)
 def test_a_new_node_does_not_make_a_configured_key_an_admin(deploy):
