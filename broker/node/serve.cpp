@@ -25,6 +25,7 @@
 #include "broker/api/node_calls.hpp"
 #include "broker/api/routes.hpp"
 #include "broker/config/generated_key.hpp"
+#include "broker/config/http_keys.hpp"
 #include "broker/config/last_run.hpp"
 #include "broker/config/listener_options.hpp"
 #include "broker/config/reloader.hpp"

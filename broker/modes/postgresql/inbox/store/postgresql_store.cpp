@@ -371,7 +371,7 @@ void postgresql_store::return_aside(const std::vector<return_request>& all,
   using request = return_request;
   const auto decode = [](result_reader& in) {
     std::vector<return_result> results;
-    while (!in.empty())
+    while (!in.at_end())
       results.push_back({.cut = static_cast<uint64_t>(in.int64()),
                          .next = static_cast<uint64_t>(in.int64()),
                          .has_more = in.int64() != 0});

@@ -137,7 +137,7 @@ CREATE FUNCTION return_aside(n int, ids uuid[], claims bigint[], acks bigint[], 
 RETURNS bytea LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off AS $$
 DECLARE result bytea := ''; began timestamptz;
 BEGIN
-  PERFORM lock_with_groups(ids);
+  PERFORM FROM session WHERE id = ANY(ids) ORDER BY id FOR UPDATE;
   began := clock_timestamp();
   FOR i IN 1 .. cardinality(ids) LOOP
     result := result || return_to_owner(ids[i], claims[i], acks[i], positions[i], unsents[i]);
