@@ -194,18 +194,23 @@ void apply_placeholders(client_host& s, login& l) {
   l.check_deliveries();
 }
 
-// Whether a message is for this client alone, or on a topic that it subscribes to or withholds.
-session_storage::message_filter wanted_messages(session_base& s) {
+// Whether a topic is one that the session subscribes to now, or withholds.
+std::function<bool(std::string_view)> wanted_topics(session_base& s) {
   std::vector<core::filter_ptr> all;
   for (const auto& [filter, subscription] : s.state().subscriptions()) all.push_back(filter);
   for (const withheld_filter& f : withheld_filters(s)) all.emplace_back(f.filter);
-  return [all = std::move(all), id = std::string(s.client_id())](const mqtt::message& m) {
-    const std::string_view topic = m.topic();
-    if (m.is_relabeled_p2p() || node_context::p2p_target(topic) == id) return true;
+  return [all = std::move(all), id = std::string(s.client_id())](std::string_view topic) {
+    if (node_context::p2p_target(topic) == id) return true;
     return std::any_of(all.begin(), all.end(), [&](const core::filter_ptr& filter) {
       const auto shared = mqtt::parse_shared(filter.view());
       return mqtt::matches(shared ? shared->filter : filter.view(), topic);
     });
+  };
+}
+
+session_storage::message_filter wanted_messages(session_base& s) {
+  return [is_wanted = wanted_topics(s)](const mqtt::message& m) {
+    return m.is_relabeled_p2p() || is_wanted(m.topic());
   };
 }
 
@@ -479,7 +484,7 @@ std::function<bool(std::string_view)> may_inherit(const client& c, std::string_v
   if (v.code != reason::success) return {};
   if (!v.role || !v.role->enforced()) return all;
   return [&s, r = std::make_shared<access::rights>(v.role, who),
-          is_wanted = wanted_messages(s)](std::string_view t) {
+          is_wanted = wanted_topics(s)](std::string_view t) {
     return r->may_subscribe(t).allowed || is_automatic(s, t) ||
            (!mqtt::has_wildcard(t) && is_wanted(t));
   };

@@ -128,6 +128,21 @@ def test_the_new_user_keeps_its_own_point_to_point_messages(deploy):
     assert rest_of_queue(log_in(node, "c", "bob"), back) == [*["open/a"] * 2000, "for bob"]
 
 
+def test_only_the_relabeled_messages_of_a_subscription_pass_to_the_new_user(deploy):
+    rules = [{"id": "down", "type": "inbound", "topic": "open", "queue": "down"}]
+    access = CONFIG["access"] | {"anonymous": True, "roles": ROLES}
+    node = deploy.single(CONFIG | {"access": access, "rules": rules})
+    node.api.key = ADMIN
+    leave(log_in(node, "c", "ann"), "open/a")
+    for route in ("/p2p/c", "/a"):
+        properties = {"mqttSecondTopic": route, "mqttRealTopic": "shown", "qoslevel": "1"}
+        node.api.queue_put("down", route, properties)
+    wait_until(lambda: call(node, "GET", "/clients/c")["queuedMessages"] == 2, what="both wait")
+    node.stop()
+    back = user(node.start(), "back")
+    assert rest_of_queue(log_in(node, "c", "bob"), back) == ["/a"]
+
+
 def test_the_commands_of_the_former_user_are_dropped(deploy):
     near, far = start(deploy, commands=True)
     leave(log_in(near, "c", "ann"), "open/a")

@@ -96,6 +96,35 @@ def test_the_order_outlasts_a_crash(deploy):
     assert list(got) == sent
 
 
+def test_a_fleet_gets_what_it_has_missed(deploy):
+    node = deploy.single({"access": rights("room/#")})
+    fleet = [connect(node, f"c{i}") for i in range(200)]
+    for c in fleet:
+        c.subscribe("room/#", 1)
+    permit(node)
+    for i in range(len(fleet)):
+        await_suspended(node, f"c{i}", "room/#")
+    p = Wire.open(node.port, "p", 5)
+    p.publish_acked("room/a", "missed")
+    await_equal(lambda: node.api.metrics()["dunlin_messages_refused_total", ()], len(fleet))
+    permit(node, "room/#")
+    p.publish_acked("room/a", "later")
+    for c in fleet:
+        assert [c.take().payload for _ in range(2)] == [b"missed", b"later"]
+
+
+def test_a_relabeled_message_waits_unless_it_is_point_to_point(deploy):
+    rules = [{"id": "down", "type": "inbound", "topic": "room", "queue": "down"}]
+    node, c, _ = suspend(deploy, rules=rules)
+    for route in ("/a", "/p2p/c"):
+        properties = {"mqttSecondTopic": route, "mqttRealTopic": "shown", "qoslevel": "1"}
+        node.api.queue_put("down", route, properties)
+    assert c.take().payload == b"/p2p/c"
+    await_equal(lambda: node.api.metrics()["dunlin_messages_refused_total", ()], 1)
+    permit(node, "room/#")
+    assert c.take().payload == b"/a"
+
+
 def test_a_permission_for_a_group_does_not_open_the_topic(deploy):
     group = "$share/g/room/#"
     node = deploy.single({"access": rights("room/#")})
