@@ -102,8 +102,10 @@ def test_a_configured_key_with_the_generated_secret_keeps_its_role(deploy):
 
 
 def start_closed_pair(deploy):
-    """Without the kit's wait for a cluster, which uses anonymous clients."""
-    return [by_default(node, **USERS).start() for node in deploy(start=False)[:2]]
+    """The kit probes a cluster with anonymous clients."""
+    roles = [{"name": "anonymous", "client_id": "any", "topics": [{"filter": "probe/#"}]}]
+    nodes = deploy(start=False)[:2]
+    return [by_default(node, anonymous=True, roles=roles).start() for node in nodes]
 
 
 def generated_key(node):
