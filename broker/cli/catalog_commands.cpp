@@ -217,13 +217,22 @@ int add_user(const node_command& c, const std::string& path, const user_argument
 }
 
 int change_user_role(const node_command& c, const std::string& path, const user_arguments& a) {
-  api::NewRole wanted;
-  wanted.set_role(a.role);
-  const auto reply = ask(c, "PUT", path + "/" + api::percent_encode(a.name) + "/role",
-                         api::to_request_json(wanted));
+  if (a.role.empty()) {
+    std::cerr << "the role is empty. Hint: the default role is \"default\"\n";
+    return failed;
+  }
+  warn_if_configured_user(c, a.name);
+  const std::string user = path + "/" + api::percent_encode(a.name);
+  auto reply = ask(c, "GET", user);
   catalog::User told;
   if (!understood(reply, told)) return failed;
-  warn_if_configured_user(c, a.name);
+  if (told.role() != a.role || !told.topics().empty()) {  // a change disconnects its clients
+    api::NewRole wanted;
+    wanted.set_role(a.role);
+    reply = ask(c, "PUT", user + "/role", api::to_request_json(wanted));
+    told.Clear();
+    if (!understood(reply, told)) return failed;
+  }
   if (c.json)
     std::cout << reply->body;
   else
@@ -236,8 +245,9 @@ int remove_user(const node_command& c, const std::string& path, const std::strin
   if (status == ok)
     std::cerr
         << "note: the user's sessions, queued messages and open commands remain, until another "
-           "user gets that name with another password or a token. Hint: to delete them, repeat "
-           "this with --purge\n";
+           "user gets that name with another password or a token; only clients that are connected "
+           "lose their subscriptions and messages now. Hint: to delete all, repeat this with "
+           "--purge\n";
   return status;
 }
 

@@ -32,7 +32,10 @@ def test_a_viewer_tests_access(node):
 def test_a_new_role_keeps_the_password(node):
     assert add(node, "--password-stdin", "--role", "default") == ""
     assert dunlin(node, "users", "role", "eve", "backend") == (0, "eve  role backend\n", "")
-    assert user(node, "eve").subscribe("#", 1) == 1
+    eve = user(node, "eve")
+    assert dunlin(node, "users", "role", "eve", "backend")[0] == 0
+    assert dunlin(node, "users", "role", "eve", "")[0] == 1
+    assert eve.subscribe("#", 1) == 1
     assert dunlin(node, "users", "role", "nobody", "backend")[0] == 1
     assert "password was replaced" in add(node, "--role", "default")
 
