@@ -78,9 +78,10 @@ TEST_F(ClusterAccessSim, AFormerSessionBringsOnlyWhatItsClientMayReadNow) {
 
 TEST_F(ClusterAccessSim, ASessionThatMovesStillBelongsToItsUser) {
   nodes& n = start({1, 1});
-  for (size_t i = 0; i < n.size(); ++i) roles_at(i, {{"#"}});
+  for (size_t i = 0; i < n.size(); ++i) roles_at(i, {{"t"}, {"own/%u"}});
   client &s = n.connect(0, "shared", as("u1")), &p = n.connect(0, "p");
   n.subscribe(s, "t");
+  n.subscribe(s, "own/u1");  // without it, the other user would resume the session
   EXPECT_EQ(connect_to(1, s, "u1"), "connack 00 present");
   s.lose();
   n.run();
@@ -89,7 +90,7 @@ TEST_F(ClusterAccessSim, ASessionThatMovesStillBelongsToItsUser) {
   EXPECT_EQ(connect_to(0, s, "u2"), "connack 00") << "another user begins anew";
 }
 
-TEST_F(ClusterAccessSim, ASessionThatComesLosesWhatItsClientMayNotReadHere) {
+TEST_F(ClusterAccessSim, ASessionThatComesSuspendsWhatItsClientMayNotReadHere) {
   nodes& n = start({1, 1});
   roles_at(0, {{"#"}});
   roles_at(1, {{"mine"}});
@@ -101,7 +102,7 @@ TEST_F(ClusterAccessSim, ASessionThatComesLosesWhatItsClientMayNotReadHere) {
   p.publish("secret", "no", 1);
   p.publish("mine", "yes", 1);
   n.run();
-  EXPECT_EQ(connect_to(1, s, "u1"), "connack 00; mine=yes q1");
+  EXPECT_EQ(connect_to(1, s, "u1"), "connack 00 present; mine=yes q1");
 }
 
 }  // namespace

@@ -49,14 +49,17 @@ TEST(Closed, AFileThatIsCutAnywhereOpensNothing) {
   std::string text = code_of(sample_with_every_example(ca));
   put_in(text, "anonymous: true", "anonymous: false");
   const closures before = closed_by(good(text));
-  EXPECT_EQ(before, (closures{"access.anonymous", "access.roles", "access.users", "cluster.secret",
-                              "http.keys", "listeners.tls.tls.client_certificate"}));
+  EXPECT_EQ(before,
+            (closures{"access.anonymous", "access.roles", "access.users", "cluster.secret",
+                      "http.keys", "listeners.tls.tls.client_certificate", "product.device_role"}));
   size_t accepted = 0;
   for (size_t size = 0; size < text.size(); ++size) {
     const auto cut = read(text.substr(0, size));
     if (!cut || !opened_silently(before, *cut).empty()) continue;
     ++accepted;
-    const closures now = closed_by(*cut);
+    closures now = closed_by(*cut);
+    // Without topics, a device can do nothing.
+    if (cut->values.product().topics().empty()) now.insert("product.device_role");
     EXPECT_TRUE(std::includes(now.begin(), now.end(), before.begin(), before.end()))
         << "cut after " << text.substr(size < 60 ? 0 : size - 60, std::min<size_t>(size, 60));
   }

@@ -83,7 +83,7 @@ TEST(ConfigFault, UnknownKeyHasItsPlaceAndTheOneMeant) {
   EXPECT_EQ(fault("access: {password: x}"),
             "f.yaml:1:10: access.password: there is no such key. Hint: the keys here are: "
             "anonymous, users, roles, enforce, jwt, http, hash_passwords, certificates, "
-            "purge_on_reload, external_grants");
+            "purge_on_reload, external_grants, external_prefix");
   EXPECT_EQ(fault("embedded_queue: {retention: 3d}"),
             "f.yaml:1:18: embedded_queue.retention: there is no such key. Hint: did you mean "
             "\"retention_s\"?");
