@@ -13,6 +13,7 @@
 #include "broker/access/users.hpp"
 #include "broker/node/guard_hooks.hpp"
 #include "tests/fakes/log_lines.hpp"
+#include "tests/fakes/random.hpp"
 #include "tests/sim/sim_test.hpp"
 
 namespace dunlin::sim {
@@ -274,9 +275,9 @@ TEST_F(AccessSim, ASuspensionEndsAfterADay) {
   subscribe(c, "open/a");
   change({{"b"}});
   ready("p").publish("open/a", "lost", 1);
-  world_->advance(23 * 3'600'000);
+  world_->advance(uint64_t{23} * 3'600'000);
   EXPECT_EQ(c.take(), "");
-  world_->advance(2 * 3'600'000);
+  world_->advance(uint64_t{2} * 3'600'000);
   EXPECT_EQ(c.take(), "disconnect 87; closed");
   change({{"#"}});
   EXPECT_EQ(connack(c, o), "connack 00");
@@ -322,7 +323,7 @@ TEST_F(AccessSim, SuspensionsFollowTheirModel) {
   client &c = ready("u1", as("u1", persistent())), &p = ready("p");
   const std::string topics[] = {"open/0", "open/1", "open/2"};
   for (const std::string& topic : topics) subscribe(c, topic);
-  std::mt19937 random(1);
+  std::mt19937 random(fakes::seeded_random::pick());
   int sent[3] = {}, got[3] = {};
   uint32_t allowed = 7;
   for (int step = 0; step < 3000; ++step) {
