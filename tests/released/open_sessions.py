@@ -82,7 +82,7 @@ def check_sessions(e):
             f"session {name}: its user or expiry has changed: {shown}",
         )
         if name == "of-ops":
-            c = Five(name, YEARS, "other")
+            c = Five(name, YEARS, name)  # it owns the client ID, and has another role
             check(not c.session_present and not c.all(), "another user gets the session of-ops")
         else:
             c = Five(name, YEARS, s["user"], s["password"])

@@ -24,8 +24,8 @@ def config():
         access={
             "anonymous": False,
             "users": [
-                {"name": name, "password": "of " + name, "role": "backend"}
-                for name in ("ops", "other")
+                {"name": name, "password": "of " + name, "role": role}
+                for name, role in (("ops", "backend"), ("other", "backend"), ("of-ops", "default"))
             ],
             "roles": [
                 {"name": "default", "topics": [{"filter": "+/%u/#"}]},
