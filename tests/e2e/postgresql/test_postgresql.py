@@ -126,7 +126,7 @@ def test_many_filters_make_few_routes_and_a_broadcast_reaches_all(database, make
     database.sql(
         """WITH made AS (
              INSERT INTO dunlin.session(id, queue, stored, expiry_s, expires, client_id)
-             SELECT md5(n::text)::uuid, -n, true, 600, 'infinity', ''
+             SELECT md5(n::text)::uuid, 1000000 + n, true, 600, 'infinity', ''
                FROM generate_series(1, 3000) n
              RETURNING id, queue)
            INSERT INTO dunlin.subscription SELECT b.key, m.id, m.queue, 1, 0, b.filter
