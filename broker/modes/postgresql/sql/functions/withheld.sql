@@ -53,6 +53,48 @@ BEGIN
   RETURN s;
 END $$;
 
+-- The positions that the last release has reported as finished (session_link::pack_resume_state()).
+CREATE FUNCTION finished_positions(s session) RETURNS int8multirange LANGUAGE plpgsql AS $$
+DECLARE has_resume_state constant int := 16; resume bytea := s.resume || '';
+BEGIN
+  IF s.flags & has_resume_state = 0 OR length(resume) < 5 THEN RETURN NULL; END IF;
+  RETURN (SELECT range_agg(int8range(least(first, behind), behind))
+          FROM generate_series(5, least(5 + 16 * (little_endian_int(resume, 1) - 1), length(resume) - 16), 16) at,
+            LATERAL (SELECT bit_or(get_byte(resume, at + i)::bigint << 8 * i) AS first,
+                            bit_or(get_byte(resume, at + 8 + i)::bigint << 8 * i) AS behind
+                     FROM generate_series(0, 7) i) r);
+END $$;
+
+-- Deletes the finished messages from the chunks that are about to move, since only their positions say
+-- that they are. The caller writes the row.
+CREATE FUNCTION drop_finished(s session, cut bigint) RETURNS session LANGUAGE plpgsql AS $$
+DECLARE done int8multirange := finished_positions(s); k chunk; kept bytea[]; pack bytea; at int; behind int;
+BEGIN
+  IF NOT coalesce(upper(done) > cut, false) THEN RETURN s; END IF;
+  FOR k IN SELECT * FROM chunk WHERE queue = s.queue AND last > cut AND origin IS NULL
+      AND done && int8range(last - count, last) LOOP
+    kept := '{}'; at := 0; pack := k.messages || '';
+    IF NOT done @> int8range(k.last - k.count, k.last) THEN
+      FOR i IN REVERSE k.count .. 1 LOOP
+        behind := (read_delivery(pack, at)).at;
+        IF NOT done @> (k.last - i) THEN kept := kept || substr(pack, at + 1, behind - at); END IF;
+        at := behind;
+      END LOOP;
+    END IF;
+    pack := coalesce((SELECT string_agg(m, '') FROM unnest(kept) m), '');
+    IF cardinality(kept) = 0 THEN
+      DELETE FROM chunk WHERE queue = k.queue AND last = k.last;
+    ELSE
+      UPDATE chunk SET count = cardinality(kept), size = length(pack), messages = pack
+        WHERE queue = k.queue AND last = k.last;
+    END IF;
+    s.messages := s.messages - k.count + cardinality(kept);
+    s.bytes := s.bytes - k.size + length(pack);
+    PERFORM count_bytes(length(pack) - k.size);
+  END LOOP;
+  RETURN s;
+END $$;
+
 -- For a locked session. The messages from position `unsent` on follow the returning ones, except those
 -- of groups. The limit keeps the call within its timeout: beyond it the order is lost, and the next call
 -- moves the rest. A former user's messages also keep their positions, by which they are recognized.
@@ -64,6 +106,7 @@ BEGIN
       OR EXISTS (SELECT FROM chunk WHERE queue = -s.queue OFFSET chunks_max) THEN
     unsent := s.next;
   END IF;
+  s := drop_finished(s, unsent);
   WITH returned AS (
     UPDATE chunk c SET queue = s.queue, last = s.next + k.through
       FROM (SELECT queue, last, sum(count) OVER (ORDER BY queue, last) AS through
@@ -147,6 +190,8 @@ BEGIN
 END $$;
 
 COMMENT ON FUNCTION return_to_owner IS 'inherits';
+COMMENT ON FUNCTION finished_positions IS 'inherits';
+COMMENT ON FUNCTION drop_finished IS 'inherits';
 COMMENT ON FUNCTION cut_inbox IS 'inherits';
 COMMENT ON FUNCTION move_withheld IS 'inherits';
 COMMENT ON FUNCTION has_qos2 IS 'inherits';
