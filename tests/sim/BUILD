@@ -97,6 +97,7 @@ dunlin_test(
         "//broker/routing",
         "//broker/session",
         "//tests/fakes:log_lines",
+        "//tests/fakes:random",
     ],
 )
 
