@@ -24,9 +24,9 @@ namespace dunlin::rules {
 class condition;
 class filtered_counts;
 
-// Asks an outbound rule to take messages. The answer comes when they are on the disk (acknowledge:
-// stored) or in the message queue (acknowledge: delivered). When the rule cannot take them, the
-// answer is an error (rules/errors.hpp).
+// Asks an outbound rule to take messages. The answer comes when they are in the message queue, or
+// with acknowledge: stored when they are on the disk, if that is sooner. When the rule cannot take
+// them, the answer is an error (rules/errors.hpp).
 struct store {
   std::string records;  // rules/record.hpp
   uint32_t count = 0;

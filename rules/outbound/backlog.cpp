@@ -85,6 +85,14 @@ backlog::tickets backlog::finish(const message_ref& m) {
   return std::exchange(e.waiting, {});
 }
 
+backlog::tickets backlog::take_waiting(uint64_t sequence) {
+  if (auto node = waiting_on_disk_.extract(sequence)) return std::move(node.mapped());
+  const auto e = std::ranges::lower_bound(window_, sequence, {},
+                                          [](const entry& i) { return i.stored.sequence; });
+  if (e == window_.end() || e->stored.sequence != sequence) return {};
+  return std::exchange(e->waiting, {});
+}
+
 std::optional<backlog::removal> backlog::remove_finished() {
   std::optional<removal> removed;
   while (!window_.empty() && window_.front().unfinished == 0) {

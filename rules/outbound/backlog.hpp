@@ -72,6 +72,8 @@ class backlog {
 
   // The message is sent, expired or a dead letter. Returns the stores to answer now.
   tickets finish(const message_ref& m);
+  // The stores that wait for this entry, which they no longer do.
+  tickets take_waiting(uint64_t sequence);
   // Removes the finished entries at the front. The spool can forget them too.
   std::optional<removal> remove_finished();
 

@@ -26,6 +26,12 @@ lanes_options lanes_options_of(const outbound_options& o) {
           std::chrono::milliseconds(o.rule.linger_ms())};
 }
 
+bool has_qos2(std::string_view records) {
+  for (device_message m; next_record(records, m) == record_walk::record;)
+    if (m.qos == 2) return true;
+  return false;
+}
+
 }  // namespace
 
 outbound_core::outbound_core(outbound_options options, const spool_state& state)
@@ -36,7 +42,8 @@ outbound_core::outbound_core(outbound_options options, const spool_state& state)
       spool_is_shared_(state.is_shared),
       batch_interval_ms_(state.batch_interval_ms),
       shared_bytes_max_(state.shared_bytes_max),
-      messages_so_far_(state.messages) {
+      messages_so_far_(state.messages),
+      postponed_(std::chrono::milliseconds(state.batch_interval_ms)) {
   show_options();
 }
 
@@ -118,12 +125,16 @@ void outbound_core::store(uint64_t ticket, std::string records, uint32_t count, 
     next_round_.is_urgent = true;
   else if (batch_interval_ms_ > 0)
     note_clients(records, now);
+  if (spool_is_shared_ && options_.rule.acknowledge() == proto::Rule::STORED) {
+    postponed_.note_store(count, now.at);
+    must_be_written = must_be_written || has_qos2(records);
+  }
   writer_.add(ticket, std::move(records), count);
   unwritten_messages_ += count;
   messages_so_far_ += count;
   ++next_round_.stores;
   next_round_.messages += count;
-  next_round_.must_be_written |= must_be_written;
+  next_round_.must_be_written |= must_be_written || options_.kind == record_kind::event;
   write_next_round(now);
 }
 
@@ -140,8 +151,27 @@ void outbound_core::note_clients(std::string_view records, instant now) {
 bool outbound_core::needs_durable_round(instant now) const {
   if (options_.rule.acknowledge() == proto::Rule::STORED) return true;
   const bool is_slow = backlog_.messages() > 0 && now.ms - backlog_.oldest_ms() >= spool_hold_ms;
-  return spool_is_shared_ &&
-         (next_round_.must_be_written || options_.kind == record_kind::event || is_slow);
+  return spool_is_shared_ && (next_round_.must_be_written || is_slow);
+}
+
+std::optional<outbound_core::time_point> outbound_core::try_postpone_round(instant now) {
+  if (!spool_is_shared_ || options_.rule.acknowledge() != proto::Rule::STORED ||
+      next_round_.must_be_written || !expects_confirmations() || !has_place())
+    return std::nullopt;
+  const int64_t oldest_ms = backlog_.messages() > 0 ? now.ms - backlog_.oldest_ms() : 0;
+  return postponed_.try_postpone(
+      {.until_sent = std::max({now.at, lanes_.due_if_added(now.at), next_send()}) - now.at,
+       .follows_request = options_.keeps_order() && !requests_.empty(),
+       .oldest = std::chrono::milliseconds(oldest_ms),
+       .is_quiet = clients_.are_few(static_cast<uint64_t>(now.ms))},
+      now.at);
+}
+
+void outbound_core::write_postponed(instant now) {
+  if (postponed_.due() == time_point::max()) return;
+  if (now.at < postponed_.due() && expects_confirmations()) return;
+  postponed_.begin_writing();
+  effects_.emplace_back(effect::write_held{});
 }
 
 void outbound_core::hurry_next_round(instant now) {
@@ -151,7 +181,8 @@ void outbound_core::hurry_next_round(instant now) {
 
 void outbound_core::write_next_round(instant now) {
   if (writer_.writing() || !has_next_round()) return;
-  const bool durable = needs_durable_round(now);
+  const auto postponed = try_postpone_round(now);
+  const bool durable = !postponed && needs_durable_round(now);
   const bool is_full = next_round_.messages >= batch_pacer::full_messages ||
                        writer_.unwritten_bytes() >= options_.entry_bytes_max;
   const auto now_ms = static_cast<uint64_t>(now.ms);
@@ -163,14 +194,13 @@ void outbound_core::write_next_round(instant now) {
     // An earlier time by a fraction of a millisecond would only cost another timer.
     if (next_round_.due <= now.at || next_round_.due == time_point::max())
       next_round_.due = now.at + std::chrono::milliseconds(wait_ms);
-    next_round_.paced_since = std::min(next_round_.paced_since, now.at);
     return;
   }
-  round_waited_ = now.at - std::min(next_round_.paced_since, now.at);
   next_round_ = {};
-  answer_written_ = options_.rule.acknowledge() == proto::Rule::STORED;
+  round_ = {now.at, durable && options_.rule.acknowledge() == proto::Rule::STORED, postponed};
+  if (durable) postponed_.begin_writing();  // the spool writes in order
   for (auto& e : writer_.next_round(now.ms))
-    effects_.emplace_back(effect::write_entry{std::move(e), durable});
+    effects_.emplace_back(effect::write_entry{std::move(e), durable, postponed.has_value()});
 }
 
 void outbound_core::entry_written(const absl::Status& result, instant now) {
@@ -183,12 +213,24 @@ void outbound_core::entry_written(const absl::Status& result, instant now) {
     effects_.emplace_back(effect::answer{std::move(tickets), ec::store_failed});
   } else {
     counters_.taken += entry.count;
-    if (answer_written_)
+    if (round_.postponed) postponed_.add(entry.sequence, *round_.postponed);
+    if (round_.answers) {
+      postponed_.note_commit(now.at - round_.started);
       effects_.emplace_back(effect::answer{std::exchange(tickets, {}), ec::none});
+    }
     if (auto* in_window = backlog_.add_written(std::move(entry), std::move(tickets)))
-      add_to_lanes(*in_window, {now.at - round_waited_, now.ms});
+      add_to_lanes(*in_window, now);
   }
   wake(now);
+}
+
+// After a failure the messages keep their IDs and are still sent, so their publishers go on waiting
+// for the backend.
+void outbound_core::entry_committed(uint64_t sequence, const absl::Status& result, instant now) {
+  postponed_.end_before(sequence + 1);
+  if (!result.ok()) return note_error(std::string(result.message()), now);
+  if (auto tickets = backlog_.take_waiting(sequence); !tickets.empty())
+    effects_.emplace_back(effect::answer{std::move(tickets), ec::none});
 }
 
 void outbound_core::add_to_lanes(backlog::entry& e, instant now) {
@@ -239,8 +281,10 @@ void outbound_core::finish(const message_ref& m) {
 }
 
 void outbound_core::remove_finished() {
-  if (auto r = backlog_.remove_finished())
-    effects_.emplace_back(effect::remove_entries{r->before, r->next_message});
+  const auto r = backlog_.remove_finished();
+  if (!r) return;
+  postponed_.end_before(r->before);
+  effects_.emplace_back(effect::remove_entries{r->before, r->next_message});
 }
 
 void outbound_core::change(outbound_options next, instant now) {
@@ -288,7 +332,7 @@ bool outbound_core::has_more_to_send() const {
 }
 
 bool outbound_core::idle() const {
-  return !writer_.writing() && !letters_.writing &&
+  return !writer_.writing() && !postponed_.has_unwritten() && !letters_.writing &&
          std::ranges::all_of(requests_, [](const auto& r) { return r.second.waiting; });
 }
 

@@ -13,6 +13,7 @@
 // -> send_batch -> batch_sent() -> remove_entries. With acknowledge: stored the publisher gets its
 // answer after entry_written(); with acknowledge: delivered after batch_sent(). The latter does not
 // wait for the spool's fsync: a crash loses only messages that no publisher was told are taken.
+// A postponed write takes the second way, and entry_committed() can answer before batch_sent().
 #pragma once
 
 #include <chrono>
@@ -34,6 +35,7 @@
 #include "rules/outbound/entry_writer.hpp"
 #include "rules/outbound/failure_tolerance.hpp"
 #include "rules/outbound/lanes.hpp"
+#include "rules/outbound/postponed_writes.hpp"
 #include "rules/outbound/replica_wait.hpp"
 #include "rules/outbound/set_aside.hpp"
 #include "rules/queue/message_queue.hpp"
@@ -65,7 +67,9 @@ namespace effect {
 struct write_entry {  // answered by entry_written(), in the same order
   spool_entry entry;
   bool durable;
+  bool is_postponed = false;  // entry_committed() follows, unless the entry is removed before
 };
+struct write_held {};  // the postponed entries
 struct read_entries {  // answered by entries_read() or read_failed()
   uint64_t from, to;
   size_t bytes;
@@ -85,9 +89,9 @@ struct answer {  // to the callers of store() with these tickets
   ec result;  // none: the messages are taken
 };
 }  // namespace effect
-using outbound_effect =
-    std::variant<effect::write_entry, effect::read_entries, effect::remove_entries,
-                 effect::send_batch, effect::write_dead_letters, effect::answer>;
+using outbound_effect = std::variant<effect::write_entry, effect::write_held, effect::read_entries,
+                                     effect::remove_entries, effect::send_batch,
+                                     effect::write_dead_letters, effect::answer>;
 
 class outbound_core {
  public:
@@ -104,6 +108,7 @@ class outbound_core {
   bool has_next_round() const { return next_round_.stores > 0; }
   void hurry_next_round(instant now);  // it is not paced
   void entry_written(const absl::Status& result, instant now);
+  void entry_committed(uint64_t sequence, const absl::Status& result, instant now);
   void entries_read(std::vector<spool_entry> entries, uint64_t to, instant now);
   void read_failed(const absl::Status& fault, instant now);
   void batch_sent(uint64_t id, const queue_result& result, instant now);
@@ -181,7 +186,11 @@ class outbound_core {
     size_t stores = 0, messages = 0;
     bool must_be_written = false, is_urgent = false;
     time_point due = time_point::max();  // while it is paced
-    time_point paced_since = time_point::max();
+  };
+  struct written_round {
+    time_point started;
+    bool answers = false;                 // the publishers, when it is written
+    std::optional<time_point> postponed;  // until then
   };
   struct sent_meter {
     std::shared_ptr<histogram> times = std::make_shared<histogram>();
@@ -197,6 +206,8 @@ class outbound_core {
   void drop(uint64_t ticket, uint32_t count, instant now);
   void note_clients(std::string_view records, instant now);
   bool needs_durable_round(instant now) const;
+  std::optional<time_point> try_postpone_round(instant now);
+  void write_postponed(instant now);
   void write_next_round(instant now);
   void add_to_lanes(backlog::entry& e, instant now);
   void read_ahead(instant now);
@@ -208,6 +219,9 @@ class outbound_core {
 
   // core_send.cpp: from the lanes to the message queue.
   bool sending() const;
+  bool expects_confirmations() const {
+    return sending() && !stopping_ && queue_.now == health::running;
+  }
   bool has_place() const {
     return requests_.size() < options_.rule.in_flight_max() && queue_.replicas.allows(next_id_);
   }
@@ -253,13 +267,11 @@ class outbound_core {
   bool short_of_space_ = false;
   uint64_t unwritten_messages_ = 0, messages_so_far_, changes_ = 0;  // for load()
   waiting_round next_round_;
-  // How long the round that is being written was paced. That counts toward linger_ms.
-  std::chrono::steady_clock::duration round_waited_{0};
+  written_round round_;
+  postponed_writes postponed_;
   batch_pacer write_pace_;
   recent_clients clients_;
 
-  // Publishers are answered when the present round is written (acknowledge: stored).
-  bool answer_written_ = false;
   bool stopping_ = false, held_ = false;
   queue_state queue_;
   bool spool_failed_ = false;

@@ -86,6 +86,7 @@ void outbound_core::on_accepted(const request& r, size_t count, instant now) {
   sent_.messages.add(count, now.at);
   const int64_t took_ms = std::max<int64_t>(0, now.ms - backlog_.stored_ms(r.messages.front()));
   sent_.times->add(static_cast<uint64_t>(took_ms) * 1'000'000);
+  postponed_.note_confirmation(now.at - r.started);
   queue_.refusals = queue_.suspects = queue_.probes = 0;
   if (r.from) lanes::accepted(*r.from);
   if (r.tried.errors > 0) {

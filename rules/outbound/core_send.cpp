@@ -38,13 +38,14 @@ void outbound_core::wake(instant now) {
     remove_finished();
     read_ahead(now);
   }
+  write_postponed(now);
   write_letters(now);
 }
 
 std::chrono::steady_clock::time_point outbound_core::due() const {
   auto when = letters_.all.empty() || letters_.writing ? time_point::max() : letters_.due;
   if (stopping_) return when;
-  when = std::min({when, backlog_.due(), next_round_.due});
+  when = std::min({when, backlog_.due(), next_round_.due, postponed_.due()});
   if (!sending()) return when;
   auto send_at = time_point::max();
   for (const auto& [id, r] : requests_)

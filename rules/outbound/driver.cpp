@@ -116,9 +116,13 @@ void driver::report_load() {
 
 void driver::carry_out(effect::write_entry& e) {
   if (writes_in_round_++ == 0) held_for_round_ = std::exchange(held_for_next_round_, {});
-  config_.store->append(rule_, std::move(e.entry), e.durable, [post = poster()](absl::Status s) {
-    post(input::entry_written{std::move(s)});
-  });
+  auto written = [post = poster()](absl::Status s) { post(input::entry_written{std::move(s)}); };
+  if (!e.is_postponed)
+    return config_.store->append(rule_, std::move(e.entry), e.durable, std::move(written));
+  auto committed = [post = poster(), sequence = e.entry.sequence](absl::Status s) {
+    post(input::entry_committed{sequence, std::move(s)});
+  };
+  config_.store->hold(rule_, std::move(e.entry), std::move(written), std::move(committed));
 }
 
 void driver::carry_out(effect::read_entries& e) {

@@ -32,6 +32,10 @@ namespace input {
 struct entry_written {
   absl::Status result;
 };
+struct entry_committed {
+  uint64_t sequence;
+  absl::Status result;
+};
 struct entries_read {
   uint64_t to;
   spool::entries entries;
@@ -47,8 +51,9 @@ struct dead_letters_written {
 struct wake {};
 struct stop_now {};  // stop_timeout is over
 }  // namespace input
-using driver_input = std::variant<input::entry_written, input::entries_read, input::batch_sent,
-                                  input::dead_letters_written, input::wake, input::stop_now>;
+using driver_input =
+    std::variant<input::entry_written, input::entry_committed, input::entries_read,
+                 input::batch_sent, input::dead_letters_written, input::wake, input::stop_now>;
 struct progress {
   std::shared_ptr<driver_input> what;
   uint64_t adoption = 0;  // as in driver_config
@@ -91,12 +96,14 @@ class driver {
  private:
   void run();  // carries out what the core has decided
   void carry_out(effect::write_entry& e);
+  void carry_out(effect::write_held&) { config_.store->write_held(rule_); }
   void carry_out(effect::read_entries& e);
   void carry_out(effect::remove_entries& e);
   void carry_out(effect::send_batch& e);
   void carry_out(effect::write_dead_letters& e);
   void carry_out(effect::answer& e);
   void on(const input::entry_written& i);
+  void on(const input::entry_committed& i) { core_.entry_committed(i.sequence, i.result, now()); }
   void on(input::entries_read& i);
   void on(const input::batch_sent& i);
   void on(const input::dead_letters_written& i);

@@ -15,7 +15,7 @@ lane& lanes::lane_of(uint64_t key) {
 
 void lanes::add(uint64_t key, message_ref ref, size_t bytes, time_point now) {
   lane& l = lane_of(key);
-  if (l.messages.empty()) l.since = now;
+  if (l.messages.empty()) l.since = std::min(now, previous_batch_);
   l.messages.push_back(ref);
   l.bytes += bytes;
   list(l);
@@ -62,7 +62,7 @@ void lanes::prune() {
 }
 
 void lanes::taken(lane& from, uint32_t count, time_point now) {
-  from.since = now;
+  from.since = previous_batch_ = now;
   from.limited -= std::min(from.limited, count);
   list(from);
   drop_if_empty(from);

@@ -3,7 +3,8 @@
 //
 // Used by outbound_core. With order: device each client has a lane, which has one batch in flight
 // at most. A message queue whose batches need equal properties has a lane for each set of
-// properties. Otherwise there is one lane.
+// properties. Otherwise there is one lane. A lane that is not full waits until `linger` after the
+// previous batch of any lane, so a lone message does not wait.
 //
 //   lanes waiting({.full_messages = 32, .linger = std::chrono::milliseconds(5)});
 //   waiting.add(key, message, bytes, now);
@@ -15,6 +16,7 @@
 //   waiting.answered(*l, now);  // when the batch has its answer
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <deque>
@@ -40,7 +42,7 @@ struct lane {
   uint64_t key = 0;
   std::deque<message_ref> messages;
   size_t bytes = 0;                             // of their records, about
-  std::chrono::steady_clock::time_point since;  // the oldest waits since
+  std::chrono::steady_clock::time_point since;  // its linger counts from here
   uint32_t in_flight = 0;                       // batches
   // After a refused batch the next `limited` messages go in batches of `batch_max`, so that the
   // message that the queue refuses is found.
@@ -85,6 +87,10 @@ class lanes {
 
   // When next() has a lane again; max(): not before the next add() or answered().
   time_point due() const;
+  // When a message that is added now would be sent at the latest.
+  time_point due_if_added(time_point now) const {
+    return options_.full_messages == 1 ? now : std::min(now, previous_batch_) + options_.linger;
+  }
   uint32_t batch_max(const lane& of) const { return of.limited > 0 ? of.batch_max : UINT32_MAX; }
 
  private:
@@ -108,6 +114,7 @@ class lanes {
   };
   std::deque<listed> waiting_;  // by `since`
   std::deque<lane*> ready_;
+  time_point previous_batch_ = time_point::max();
   bool has_limits_ = false;  // since the last lift_limits()
 };
 

@@ -120,12 +120,34 @@ int64_t database_spool::source_of(const std::string& rule_or_source) const {
 
 void database_spool::append(const std::string& rule, rules::spool_entry entry, bool durable,
                             done answer) {
+  add_entry({.rule = rule, .entry = std::move(entry), .answer = std::move(answer)}, durable);
+}
+
+void database_spool::hold(const std::string& rule, rules::spool_entry entry, done answer,
+                          done committed) {
+  add_entry({.rule = rule,
+             .entry = std::move(entry),
+             .answer = std::move(answer),
+             .committed = std::move(committed)},
+            false);
+}
+
+void database_spool::add_entry(write_queue::item i, bool durable) {
   {
     const std::lock_guard lock(mutex_);
+    i.source = source_of(i.rule);
+    i.since_ms = postgresql::boot_clock_ms();
     // Without a lease the node may have been expelled, and then must send nothing new.
-    unwritten_.add(
-        {source_of(rule), rule, std::move(entry), std::move(answer), postgresql::boot_clock_ms()},
-        !durable && db_.has_lease() && !db_.is_full());
+    unwritten_.add(std::move(i), !durable && db_.has_lease() && !db_.is_full());
+    if (!unwritten_.has_items()) return;
+  }
+  send_entries();
+}
+
+void database_spool::write_held(const std::string& rule) {
+  {
+    const std::lock_guard lock(mutex_);
+    unwritten_.queue_held_of(source_of(rule));
     if (!unwritten_.has_items()) return;
   }
   send_entries();
@@ -160,8 +182,10 @@ void database_spool::send_entries() {
             : r.status();
     std::unique_lock again(mutex_);
     unwritten_.finish(items);
-    for (const write_queue::item& i : items)
+    for (const write_queue::item& i : items) {
       if (i.answer) i.answer(result);
+      if (i.committed && (!i.answer || result.ok())) i.committed(r.status());
+    }
     writes_entries_ = false;
     const bool has_more = unwritten_.has_items();
     again.unlock();

@@ -45,6 +45,9 @@ class database_spool final : public rules::spool {
   // Refused while the database has store.postgresql.bytes_max.
   void append(const std::string& rule, rules::spool_entry entry, bool durable,
               done answer) override;
+  void hold(const std::string& rule, rules::spool_entry entry, done answer,
+            done committed) override;
+  void write_held(const std::string& rule) override;
   void remove(const std::string& rule, uint64_t before, uint64_t next_message) override;
   void read(const std::string& rule, uint64_t from, uint64_t to, size_t bytes_max,
             std::function<void(entries)> answer) override;
@@ -86,6 +89,7 @@ class database_spool final : public rules::spool {
   };
 
   int64_t source_of(const std::string& rule_or_source) const;
+  void add_entry(write_queue::item i, bool durable);
   void send_entries();
   void send_letters();
   void send_marks();

@@ -27,6 +27,7 @@ class write_queue {
     rules::spool_entry entry = {};   // without records: the item only awaits the earlier ones
     rules::spool::done answer = {};  // empty: it has been answered
     uint64_t since_ms = 0;
+    rules::spool::done committed = {};  // may be empty
     size_t bytes() const { return entry.records ? entry.records->size() : 0; }
   };
   struct batch {
@@ -38,6 +39,7 @@ class write_queue {
   void remove(int64_t source, uint64_t before);
   // Queues the entries that have been held since this time, or longer.
   void queue_held(uint64_t since_ms);
+  void queue_held_of(int64_t source) { queue_held(sources_[source], UINT64_MAX); }
   // Whether the source has answered entries that a read would miss.
   bool has_unwritten(int64_t source) const;
 

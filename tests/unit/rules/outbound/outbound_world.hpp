@@ -140,6 +140,7 @@ class outbound_world {
     if (!disk_fails) disk[e.entry.sequence] = e.entry;
     core.entry_written(disk_result(), now);
   }
+  void on(effect::write_held&) {}  // the disk holds nothing
   void on(effect::read_entries& e) {
     ++reads;
     std::vector<spool_entry> found;
