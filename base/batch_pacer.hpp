@@ -60,9 +60,10 @@ class batch_pacer {
   // At most until one interval after the last start. 0: the batch may start.
   uint64_t wait_ms(const batch& b, uint64_t now_ms, uint64_t interval_ms) {
     if (interval_ms == 0) return 0;
-    refill(now_ms / interval_ms);
+    refill(now_ms, interval_ms);
     if (tokens_ > 0 || b.is_quiet || b.is_urgent) return 0;
-    const uint64_t token_ms = (period_ + static_cast<uint64_t>(1 - tokens_)) * interval_ms;
+    const uint64_t token_ms =
+        (refilled_ms_ / interval_ms + static_cast<uint64_t>(1 - tokens_)) * interval_ms;
     const uint64_t due_ms = std::min(token_ms, started_ms_ + interval_ms);
     return due_ms - std::min(due_ms, now_ms);
   }
@@ -85,16 +86,18 @@ class batch_pacer {
   // So many waits in a row that gain no second request: each request awaits the previous one.
   static constexpr uint64_t lone_batches_max = 4;
 
-  void refill(uint64_t period) {
-    if (period == period_ || period + 1 == period_) return;  // the clock may jitter
+  // The interval may differ from the last one.
+  void refill(uint64_t now_ms, uint64_t interval_ms) {
+    const uint64_t period = now_ms / interval_ms, last = refilled_ms_ / interval_ms;
+    if (period == last || period + 1 == last) return;  // the clock may jitter
     // If the clock was set back, the difference wraps, which fills the bucket.
-    const auto gained = static_cast<int64_t>(std::min<uint64_t>(period - period_, tokens_max + 1));
+    const auto gained = static_cast<int64_t>(std::min<uint64_t>(period - last, tokens_max + 1));
     tokens_ = std::min(tokens_ + gained, tokens_max);
-    period_ = period;
+    refilled_ms_ = now_ms;
   }
 
   int64_t tokens_ = tokens_max;
-  uint64_t period_ = 0, started_ms_ = 0, lone_batches_ = 0;
+  uint64_t refilled_ms_ = 0, started_ms_ = 0, lone_batches_ = 0;
 };
 
 }  // namespace dunlin

@@ -120,6 +120,7 @@ database_port::database_port(node& n, catalog_service& catalog, const loaded_con
     return n.others() && n.others()->await_messages(std::move(done));
   };
   sessions_->batch_interval_ms = c.store().postgresql().batch_interval_ms();
+  sessions_->adapts_batch_interval = !c.store().postgresql().has_batch_interval_ms();
   sessions_->ack_interval_ms = c.store().postgresql().ack_interval_ms();
   sessions_->bytes_max = c.store().postgresql().bytes_max();
   sessions_->is_bytes_max_set = c.store().postgresql().has_bytes_max() && sessions_->bytes_max > 0;

@@ -21,6 +21,14 @@ TEST(BatchPacer, AfterABurstBatchesStartAtMultiplesOfTheInterval) {
     EXPECT_EQ(p.try_start(several, now_ms, 20), (20 - now_ms % 20) % 20) << now_ms;
 }
 
+TEST(BatchPacer, AChangeOfTheIntervalGivesNoTokens) {
+  batch_pacer p = without_tokens(1'000'000);
+  int started = 0;
+  for (uint64_t now_ms = 1'000'001; now_ms <= 1'001'000; ++now_ms)
+    started += p.try_start(several, now_ms, 10 + now_ms / 50 % 2) == 0;
+  EXPECT_NEAR(started, 95, 10);
+}
+
 TEST(BatchPacer, QuietUrgentAndUnpacedBatchesNeverWait) {
   batch_pacer p = without_tokens(1000);
   for (int i = 0; i < 100; ++i) {

@@ -1,5 +1,7 @@
 #include "broker/modes/postgresql/inbox/coordinator.hpp"
 
+#include <algorithm>
+
 #include "broker/modes/postgresql/inbox/claims/claims.hpp"
 #include "broker/modes/postgresql/inbox/groups/groups.hpp"
 #include "broker/modes/postgresql/inbox/kept_messages.hpp"
@@ -72,6 +74,16 @@ void coordinator::on_beat(cluster_view v) {
   subscriptions_->version_exists(view_.routes_version);
   claims_->on_beat();
   if (!timer_.armed()) tick();
+}
+
+uint64_t coordinator::live_nodes() const {
+  return static_cast<uint64_t>(
+      std::ranges::count(view_.nodes, false, &postgresql::node_row::expelled));
+}
+
+uint64_t coordinator::message_interval_ms() const {
+  const uint64_t configured = service_.batch_interval_ms;
+  return service_.adapts_batch_interval ? interval_.ms(live_nodes(), configured) : configured;
 }
 
 void coordinator::when_leased(std::function<void()> f) {

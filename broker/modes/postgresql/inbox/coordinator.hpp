@@ -21,6 +21,7 @@
 #include <vector>
 
 #include "base/batch_pacer.hpp"
+#include "broker/modes/postgresql/inbox/batch_interval.hpp"
 #include "broker/modes/postgresql/inbox/known_positions.hpp"
 #include "broker/modes/postgresql/inbox/messages.hpp"
 #include "broker/modes/postgresql/inbox/store/store.hpp"
@@ -61,6 +62,7 @@ struct service {
   std::shared_ptr<known_positions> positions = std::make_shared<known_positions>();
   // Of store.postgresql; set before the first beat.
   uint32_t batch_interval_ms = 0, ack_interval_ms = 0;
+  bool adapts_batch_interval = false;  // the key is not set, and its default is the maximum
   uint64_t bytes_max = 0;
   bool is_bytes_max_set = false;  // explicitly, and above 0
   // If fewer rows of an append can go first, waiting for locked ones costs less than a second
@@ -103,6 +105,9 @@ class coordinator final : public pinned<coordinator_actor::base> {
   // The clients that use the database decide whether calls are paced (paced_call.hpp).
   void note_client(std::string_view client_id) { clients_.add(client_id, home().now_ms()); }
   bool has_few_clients() { return clients_.are_few(home().now_ms()); }
+  void note_append(uint64_t took_ms) { interval_.note_call(took_ms); }
+  uint64_t message_interval_ms() const;
+  uint64_t live_nodes() const;
 
   // A callback for the store that runs `f` in this actor.
   template <class T, class F>
@@ -122,6 +127,7 @@ class coordinator final : public pinned<coordinator_actor::base> {
   service& service_;
   cluster_view view_;
   recent_clients clients_;
+  batch_interval interval_;
   std::vector<std::function<void()>> awaiting_lease_;
   std::unique_ptr<inbox::claims> claims_;
   std::unique_ptr<inbox::subscriptions> subscriptions_;

@@ -18,8 +18,9 @@ batch_pacer::batch paced_call::batch_of(size_t requests, bool is_urgent) const {
           .is_urgent = is_urgent || co_.node().draining};
 }
 
-// Rounded up, because 0 turns the pacing off.
 uint64_t paced_call::interval_ms() const {
+  if (per_interval_ == 0) return co_.message_interval_ms();
+  // Rounded up, because 0 turns the pacing off.
   return (co_.shared().batch_interval_ms + per_interval_ - 1) / per_interval_;
 }
 

@@ -10,9 +10,10 @@ namespace dunlin::inbox {
 
 class paced_call {
  public:
+  // For messages (batch_interval.hpp).
+  explicit paced_call(coordinator& c) : co_(c) {}
   // So many batches may start in each store.postgresql.batch_interval_ms.
-  explicit paced_call(coordinator& c, uint32_t per_interval = 1)
-      : co_(c), per_interval_(per_interval) {}
+  paced_call(coordinator& c, uint32_t per_interval) : co_(c), per_interval_(per_interval) {}
 
   // False: the batch has to wait, and the coordinator flushes its parts again when it may start.
   bool try_start(size_t requests, bool is_urgent);
@@ -26,7 +27,7 @@ class paced_call {
   bool is_due(uint64_t wait_ms);
 
   coordinator& co_;
-  const uint32_t per_interval_;
+  const uint32_t per_interval_ = 0;  // 0: for messages
   batch_pacer pacer_;
   bool has_timer_ = false;
 };

@@ -104,7 +104,7 @@ class claims {
   absl::flat_hash_set<key> blocked_;
   std::vector<key> to_load_;
   std::vector<release_request> to_release_;
-  paced_call claim_pace_{co_, claims_per_interval}, release_pace_{co_};
+  paced_call claim_pace_{co_, claims_per_interval}, release_pace_{co_, 1};
   // One batch of each is under way, on the same connection. So they alternate.
   net::concurrency_limit claim_limit_{batch_bounds}, release_limit_{batch_bounds};
   uint64_t last_reply_ms_ = 0;
