@@ -103,8 +103,10 @@ bool reactor::has_more() const {
 
 void reactor::wait_for_sockets() {
   int timeout_ms = -1;
-  if (timers_.armed() > 0)
-    timeout_ms = static_cast<int>(timer_wheel::tick_ms - clock_.update() % timer_wheel::tick_ms);
+  if (timers_.armed() > 0) {
+    const uint64_t until_ms = timers_.idle_until_ms();
+    timeout_ms = static_cast<int>(until_ms - std::min(until_ms, clock_.update()));
+  }
   meter_.wait([&] { sockets_.wait(inbox_.begin_sleep() ? timeout_ms : 0); });
   inbox_.end_sleep();
   clock_.update();

@@ -73,6 +73,12 @@ class timer_wheel {
   }
 
   size_t armed() const { return armed_; }
+  // Until then, advance() would fire nothing. It looks ahead for about a second.
+  uint64_t idle_until_ms() const {
+    uint64_t tick = done_tick_ + 1;
+    while (tick < done_tick_ + 16 && !slots_[tick % slot_count]) ++tick;
+    return tick * tick_ms;
+  }
 
  private:
   friend class timer;

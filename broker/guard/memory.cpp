@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <charconv>
+#include <chrono>
 #include <fstream>
 #include <sstream>
 #include <string>
@@ -61,10 +62,17 @@ group_limit lowest_limit(const std::vector<std::filesystem::path>& groups) {
   return lowest;
 }
 
-// Read anew each time, because Kubernetes and systemd change the limit of a running process.
-group_limit own_limit() {
+// Read again and again, because Kubernetes and systemd change the limit of a running process.
+const group_limit& own_limit() {
   static const auto groups = control_groups("memory");
-  return lowest_limit(groups);
+  thread_local group_limit last{.group = {}, .is_known = false};
+  thread_local std::chrono::steady_clock::time_point read_at;
+  const auto now = std::chrono::steady_clock::now();
+  if (!last.is_known || now >= read_at + std::chrono::seconds(2)) {
+    last = lowest_limit(groups);
+    read_at = now;
+  }
+  return last;
 }
 
 }  // namespace
@@ -102,7 +110,7 @@ uint64_t socket_bytes_of(const std::filesystem::path& group, uint64_t sockets) {
 
 uint64_t memory_limit_bytes() {
   const uint64_t machine = parse_mem_total(read("/proc/meminfo"));
-  const group_limit limit = own_limit();
+  const group_limit& limit = own_limit();
   if (!limit.is_known) return 0;
   if (limit.bytes == 0) return machine;
   return machine == 0 ? limit.bytes : std::min(machine, limit.bytes);

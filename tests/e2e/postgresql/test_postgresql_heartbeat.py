@@ -54,7 +54,7 @@ def test_the_release_expels_a_node_with_another_lease(database, make_node):
     assert stored(old, "device").connack.session_present
 
 
-def test_an_idle_node_makes_at_most_ten_calls_a_second(make_postgresql, make_cluster):
+def test_an_idle_node_makes_at_most_three_calls_a_second(make_postgresql, make_cluster):
     settings = f"{TEST_SETTINGS}\nshared_preload_libraries = pg_stat_statements"
     server = make_postgresql(settings=settings)
     server.sql("CREATE EXTENSION pg_stat_statements")
@@ -72,7 +72,7 @@ def test_an_idle_node_makes_at_most_ten_calls_a_second(make_postgresql, make_clu
         server.sql("SELECT pg_stat_statements_reset()")
         time.sleep(5)
         calls = int(server.sql(f"SELECT sum(calls) {of_nodes}"))
-        return calls / (time.monotonic() - began) <= 10 * len(nodes)
+        return calls / (time.monotonic() - began) <= 3 * len(nodes)
 
     wait_until(is_quiet, 90, lambda: server.sql(f"SELECT calls, query {of_nodes}"))
 

@@ -42,6 +42,18 @@ TEST(TimerWheel, NeverFiresEarlyAndAtMostOneTickLate) {
     }
 }
 
+TEST(TimerWheel, ASleeperWakesForTheNextTimerAndAboutOnceASecond) {
+  for (const uint64_t due_ms : {tick, 5 * tick + 1, 100 * tick}) {
+    timer_wheel w(0);
+    counted t;
+    w.set(t, due_ms);
+    uint64_t now_ms = 0, wakes = 0;
+    for (; t.fired == 0; ++wakes) w.advance(now_ms = w.idle_until_ms());
+    EXPECT_LT(now_ms, due_ms + tick);
+    EXPECT_LE(wakes, due_ms / 1000 + 1);
+  }
+}
+
 TEST(TimerWheel, FiresOnceAndIsThenNoLongerArmed) {
   timer_wheel w(0);
   counted t;

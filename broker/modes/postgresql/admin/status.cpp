@@ -63,12 +63,24 @@ api::task<> database_status::watch(api::provider& p) {
 
 // -- totals -------------------------------------------------------------------
 
+// The reporter counts until a whole count has followed the last write, and the others read each one.
+bool database_status::needs_census() {
+  using postgresql::due_work;
+  const due_work due = db_.view().due;
+  const std::lock_guard lock(mutex_);
+  if (due_work::has_changed(due.writes, std::exchange(seen_writes_, due.writes))) counts_left_ = 2;
+  if (!due.census || node_.draining || !db_.has_lease()) return true;
+  return is_reporter_ ? counts_left_ > 0 : *due.census != totals_.counted_ms;
+}
+
 void database_status::count() {
-  if (counting_.exchange(true)) return;
+  if (!needs_census() || counting_.exchange(true)) return;
   const auto counted = [this](const absl::StatusOr<database_queries::census>& c) {
     if (c.ok()) {
       const std::lock_guard lock(mutex_);
+      if (c->totals.counted_ms != totals_.counted_ms && counts_left_ > 0) --counts_left_;
       totals_ = c->totals;
+      is_reporter_ = c->is_reporter;
       inbox_gate& gate = *node_.inboxes;
       gate.offline_sessions = totals_.offline_sessions;
       gate.delayed_messages = totals_.delayed_messages;

@@ -40,6 +40,7 @@ class database_status {
 
  private:
   api::task<> watch(api::provider& p);
+  bool needs_census();
   void count();
   void report(const operate::database_totals& t);
   api::task<> ask_for_leases(api::provider& p);
@@ -55,6 +56,9 @@ class database_status {
   std::atomic<uint64_t> peer_heartbeat_ms_{0};  // the latest that is known, by boot_clock_ms()
   mutable std::mutex mutex_;
   operate::database_totals totals_;
+  bool is_reporter_ = false;
+  postgresql::due_work::version seen_writes_;
+  int counts_left_ = 0;  // until the totals include those writes
   database_queries queries_;
   database_audit audit_{queries_};
 };

@@ -42,7 +42,12 @@ due_work to_due_work(const field& reported) {
           .timed_messages = f[3].int64() != 0,
           .abandoned_spools = f[4].int64() != 0,
           .lost_connections = f[5].int64() != 0,
-          .spooled_bytes = static_cast<uint64_t>(std::max<int64_t>(f[6].int64(), 0))};
+          .spooled_bytes = static_cast<uint64_t>(std::max<int64_t>(f[6].int64(), 0)),
+          .mail = f[7].int64() != 0,
+          .sweep = f[8].int64() != 0,
+          .drops = f[9].int64() != 0,
+          .writes = f[10].int64(),
+          .census = f[11].int64() == 0 ? due_work::version() : f[11].int64()};
 }
 
 }  // namespace

@@ -17,6 +17,10 @@ struct due_work {
   bool abandoned_spools = true;
   bool lost_connections = true;
   std::optional<uint64_t> spooled_bytes{};  // of all rules and nodes
+  bool mail = true;                         // for this node
+  bool sweep = true, drops = true;          // sweep() and settle_drops() have work within 1 s
+  version writes{};                         // changes with every write of any node
+  version census{};                         // when the last count ended; none: nobody counts
 };
 
 }  // namespace dunlin::postgresql

@@ -78,7 +78,7 @@ void lane::beat_succeeded(int32_t node, int64_t first_serial, int64_t server) {
     node_ = node;
     serial_ = first_serial;
   }
-  changed_.notify_one();
+  if (awaits_beat_) changed_.notify_one();
   const auto due = std::exchange(postponed_, {});
   lock.unlock();
   for (const auto& again : due) again();
@@ -113,7 +113,9 @@ void lane::run() {
 bool lane::await_beat(bool next) {
   std::unique_lock lock(mutex_);
   const uint64_t seen = next ? beats_ : 0;
+  awaits_beat_ = true;
   changed_.wait(lock, [&] { return stopping_ || beats_ > seen; });
+  awaits_beat_ = false;
   return !stopping_;
 }
 

@@ -125,7 +125,7 @@ class lane {
   std::deque<call> calls_;
   uint64_t beats_ = 0;
   int64_t server_ = 0;
-  bool server_changed_ = false;
+  bool server_changed_ = false, awaits_beat_ = false;
   std::string error_, connection_error_;
   std::vector<std::function<void()>> postponed_;
   std::string postponed_error_;

@@ -55,11 +55,12 @@ void reader::mail_deleted(const std::vector<int64_t>& ids) {
   for (const int64_t id : ids) read_mail_.erase(id);
 }
 
-// A node that cannot poke this one has only the mail.
+// A node that cannot poke this one has only the mail. The heartbeat reports what a poke has missed,
+// except for the messages of groups.
 void reader::tick() {
-  const auto live = std::ranges::count(co_.view().nodes, false, &postgresql::node_row::expelled);
-  const bool hears_all = co_.node().inboxes->reachable_peers + 1 >= live;
-  if (!hears_all || co_.home().now_ms() >= next_poll_ms_) poll_soon();
+  if (co_.node().inboxes->reachable_peers + 1 < co_.live_nodes()) return poll_soon();
+  if (co_.home().now_ms() < next_poll_ms_) return;
+  if (co_.view().due.mail || !co_.groups().to_poll().empty()) poll_soon();
 }
 
 void reader::flush() {

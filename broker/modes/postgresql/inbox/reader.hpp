@@ -1,6 +1,6 @@
 // Polls for the node's mail, fetches chunks, and gives them to the sessions. A part of the
-// coordinator. It polls periodically, and at once when another node pokes this one. Usually the
-// node that has appended a chunk has sent it here before, and its mail is deleted unread.
+// coordinator. It polls while there is mail, and at once when another node pokes this one. Usually
+// the node that has appended a chunk has sent it here before, and its mail is deleted unread.
 #pragma once
 
 #include <absl/container/flat_hash_map.h>

@@ -430,7 +430,7 @@ void claims::tick() {
   });
   for (const key& id : waiting)
     if (entries_.contains(id)) advance(id);
-  send_sweep();
+  if (co_.view().due.sweep) send_sweep();
 }
 
 void claims::send_sweep() {

@@ -69,8 +69,9 @@ void drops::count_unmatched(const publish_item& item, const core::publisher& fro
 void drops::flush() {
   // A node that is about to stop would take the events of ended sessions with it.
   const bool stops = co_.node().draining;
-  const bool is_due = stops ? !unwritten_.empty() : co_.home().now_ms() >= next_settle_ms_;
-  if (settling_ || !is_due || !co_.store().has_lease()) return;
+  const bool has_work = !unwritten_.empty() || (!stops && co_.view().due.drops);
+  const bool is_due = stops || co_.home().now_ms() >= next_settle_ms_;
+  if (settling_ || !has_work || !is_due || !co_.store().has_lease()) return;
   next_settle_ms_ = co_.home().now_ms() + settle_interval_ms;
   std::vector<owner_drops> batch;
   auto at = unwritten_.lower_bound(resume_at_);

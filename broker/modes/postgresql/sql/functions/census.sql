@@ -34,8 +34,9 @@ BEGIN
     ORDER BY space_of(s.messages, s.bytes) DESC LIMIT 10);
 END $$;
 
--- Every node calls this once a second. The first one that `volunteers` becomes the reporter, and
--- counts a slice whenever one is due: after a pause of 100 times the last slice's duration.
+-- Every node calls this once a second while the totals can change. The first one that `volunteers`
+-- becomes the reporter, and counts a slice whenever one is due: after a pause of 100 times the last
+-- slice's duration.
 CREATE FUNCTION take_census(n int, volunteers bool, window_max bigint)
 RETURNS TABLE(is_reporter bool, finished_ms bigint, counts bigint[]) LANGUAGE plpgsql AS $$
 DECLARE c census; slice_pages constant bigint := 2048; vacant bool;

@@ -175,6 +175,15 @@ BEGIN
     || int8send(swept.removed) || result;
 END $$;
 
+-- Whether settle_drops() has anything to sweep within a second. Nodes without drops call it only then.
+CREATE FUNCTION has_drops_to_settle() RETURNS bool LANGUAGE plpgsql AS $$
+DECLARE soon_ms bigint := unix_ms(now()) + 1000;
+BEGIN
+  RETURN EXISTS (SELECT FROM ended_session)
+    OR EXISTS (SELECT FROM chunk WHERE expires_ms < 9223372036854775807 AND expires_ms <= soon_ms)
+    OR EXISTS (SELECT FROM expiry_sweep WHERE queue <> 0);
+END $$;
+
 COMMENT ON FUNCTION unix_ms IS 'inherits';
 COMMENT ON FUNCTION add_drops IS 'inherits';
 COMMENT ON FUNCTION write_queue IS 'inherits';

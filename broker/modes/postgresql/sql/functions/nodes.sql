@@ -27,7 +27,7 @@ RETURNS TABLE(id int, name text, address text, beat bigint, routes_seen bigint, 
 LANGUAGE plpgsql SET lock_timeout = '1s' AS $$
 DECLARE
   written bigint; bytes bigint := queued_bytes();
-  work bigint[] := CASE WHEN reports_work THEN due_work() END;
+  work bigint[] := CASE WHEN reports_work THEN due_work(p) END;
 BEGIN
   PERFORM check_settings();
   INSERT INTO outage SELECT * FROM unrecorded_outage() ON CONFLICT DO NOTHING;
@@ -46,8 +46,9 @@ END $$;
 
 -- The fields of due_work in ../client/due_work.hpp. A locked or damaged table must not cost a node
 -- its lease: the result is then NULL, and the node's other calls report the error.
-CREATE FUNCTION due_work() RETURNS bigint[] LANGUAGE plpgsql
-SET lock_timeout = '1ms' SET enable_seqscan = off SET enable_bitmapscan = off AS $$
+CREATE FUNCTION due_work(p uuid) RETURNS bigint[] LANGUAGE plpgsql
+SET lock_timeout = '1ms' SET enable_seqscan = off SET enable_bitmapscan = off
+SET plan_cache_mode = force_generic_plan AS $$
 BEGIN
   RETURN ARRAY[
     (SELECT version FROM item_version),
@@ -58,7 +59,13 @@ BEGIN
     EXISTS (SELECT FROM spool_source
             WHERE node <> ALL(ARRAY(SELECT n.id FROM node n WHERE NOT n.expelled)))::int,
     EXISTS (SELECT FROM lost_connection)::int,
-    (SELECT coalesce(sum(bytes), 0)::bigint FROM spool_source)];
+    (SELECT coalesce(sum(bytes), 0)::bigint FROM spool_source),
+    EXISTS (SELECT FROM mail WHERE node = (SELECT n.id FROM node n WHERE n.process = p))::int,
+    has_work_for_sweep()::int,
+    has_drops_to_settle()::int,
+    (SELECT coalesce(sum(serial % 4294967296), 0)::bigint FROM lane),
+    coalesce((SELECT unix_ms(c.finished) FROM census c
+              WHERE c.reporter = ANY(ARRAY(SELECT n.id FROM node n WHERE NOT n.expelled))), 0)];
 EXCEPTION WHEN OTHERS THEN
   RETURN NULL;
 END $$;

@@ -438,6 +438,22 @@ BEGIN
   RETURN int4send(looked) || result;
 END $$;
 
+-- Whether sweep() has anything to do within a second. Nodes call that only then, so each of its
+-- steps needs a condition here.
+CREATE FUNCTION has_work_for_sweep() RETURNS bool LANGUAGE plpgsql AS $$
+DECLARE soon timestamptz := now() + interval '1 s'; gone int[] := ARRAY(SELECT id FROM node WHERE expelled);
+BEGIN
+  RETURN EXISTS (SELECT FROM session WHERE node = ANY(gone))
+    OR EXISTS (SELECT FROM session WHERE due <= soon)
+    OR EXISTS (SELECT FROM dropped_queue WHERE due <= soon)
+    OR EXISTS (SELECT FROM failed_session)
+    OR EXISTS (SELECT FROM body WHERE due <= soon)
+    OR EXISTS (SELECT FROM mail WHERE node = ANY(gone || -1))
+    OR EXISTS (SELECT FROM outage)
+    OR EXISTS (SELECT FROM node WHERE expelled_at <= now() - interval '1 hour')
+    OR EXISTS (SELECT FROM routes_version WHERE server <> pg_postmaster_start_time());
+END $$;
+
 -- Bounded deletion ----------------------------------------------------------------------------------
 
 -- Whether a call that can stop early should. Without a timeout it has a second.
