@@ -63,7 +63,11 @@ sh_test(
         "//broker/product:actions",
         "//load:dunlin-load",
         "//tests/e2e:kit",
-    ] + glob(["interfaces*"]),
+    ] + glob([
+        "everyday*",
+        "interfaces*",
+        "replicated*",
+    ]),
     tags = ["cpu:2"],
 )
 

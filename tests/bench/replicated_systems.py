@@ -73,8 +73,8 @@ def with_children(pid):
 
 
 @contextlib.contextmanager
-def postgresql(standbys=2, wal_segments=20):
-    server = PostgreSQL(standbys, f"{POSTGRESQL_SETTINGS}wal_keep_size = 32MB")
+def postgresql(standbys=2, wal_segments=20, settings=""):
+    server = PostgreSQL(standbys, f"{POSTGRESQL_SETTINGS}wal_keep_size = 32MB\n{settings}")
     try:
         server.start()
         if wal_segments:

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # smoke.sh [DUNLIN [DUNLIN_LOAD]]: runs every scenario and every transport for half a second, with few clients, against a node with
 # two reactors. The node may not lose or reorder a message, send one to the wrong client, or repeat one at QoS 2. The script measures
-# no speed. It also runs each step of interfaces.py once.
+# no speed. It also runs each step of interfaces.py once, and each receiver of everyday.py.
 # Without arguments it builds the two programs. `bazel test //...` runs it. The last line is "N passed, N failed".
 set -uo pipefail
 . "$(cd "$(dirname "$0")" && pwd)/brokers.sh"
@@ -69,10 +69,15 @@ for log in "$TMP"/dunlin/dunlin2.log; do
   grep -qE "(ERROR|WARNING): [A-Za-z]+Sanitizer|: runtime error: " "$log" || continue # of a build with one
   FAILED=$((FAILED + 1)); echo "FAIL  what a sanitizer says of the node"; head -n 100 "$log" | sed 's/^/      | /'
 done
-if python3 -B "$(dirname "$0")/interfaces.py" "$DUNLIN_BIN" --smoke; then
-  PASSED=$((PASSED + 1)); echo "ok    interfaces.py"
-else
-  FAILED=$((FAILED + 1)); echo "FAIL  interfaces.py"
-fi
+script() { # NAME OPTION...
+  if python3 -B "$(dirname "$0")/$1" "$DUNLIN_BIN" "${@:2}"; then
+    PASSED=$((PASSED + 1)); echo "ok    $1"
+  else
+    FAILED=$((FAILED + 1)); echo "FAIL  $1"
+  fi
+}
+script interfaces.py --smoke
+script everyday.py --nodes 0 --seconds 0.2 --warmup 0 --rates 50 --windows 2 --backend-ms 5 absent \
+  --to rule clean command group sessions
 echo "$PASSED passed, $FAILED failed"
 [ "$FAILED" = 0 ]
