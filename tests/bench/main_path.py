@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures reports from devices to a real RocketMQ, on one disk node and on a PostgreSQL cluster.
 
-    tests/bench/main_path.py DUNLIN DUNLIN_LOAD
+    tests/bench/main_path.py DUNLIN DUNLIN_LOAD [--protocols remoting grpc]
 
 It prints a Markdown table with the CPU time of a report and the highest rate held, after about five
 minutes. Every run reads its reports back from RocketMQ. The script fails if fewer are there than
@@ -11,6 +11,7 @@ were acknowledged. docs/internals/benchmarks.md describes the method.
 import argparse
 import contextlib
 import dataclasses
+import itertools
 import json
 import math
 import os
@@ -34,6 +35,7 @@ from kit.rules import await_rule
 from replicated_systems import postgresql
 
 DEPLOYMENTS = {"disk": "One node on disk", "postgresql": "Three nodes on PostgreSQL"}
+PROTOCOLS = {"remoting": "", "grpc": ", gRPC"}  # with the end of a column's title
 TOPIC, QUEUES = "reports", 4
 WARMUP_S = 1
 LATE_MS = 500  # a rate is held if the p99 of each delay is at most this
@@ -89,12 +91,13 @@ class Deployment(contextlib.ExitStack):
         super().__init__()
         self.options, self.reader = options, reader
 
-    def start(self, kind: str) -> Processes:
+    def start(self, kind: str, protocol: str) -> Processes:
+        server = self.reader.server
         folder = Path(self.enter_context(tempfile.TemporaryDirectory()))
         config = {
             "node": {"reactors": 1},
             "store": {"sessions": "disk"},
-            "rocketmq": self.reader.server.section(),
+            "rocketmq": server.config(batch="full") if protocol == "grpc" else server.section(),
             "rules": [{"id": "up", "type": "outbound", "topic": TOPIC, "queue": TOPIC}],
         }
         processes: Processes = {"Dunlin": lambda: [node.process.pid for node in self.nodes]}
@@ -112,7 +115,7 @@ class Deployment(contextlib.ExitStack):
             node.add_tls(certificate)
         self.callback(end_nodes, self.nodes)
         cluster.start()
-        pid_files = Path(self.reader.server.env["RMQ_RUN"], "pid")
+        pid_files = Path(server.env["RMQ_RUN"], "pid")
         return processes | {"RocketMQ": lambda: [int(f.read_text()) for f in pid_files.iterdir()]}
 
     def load(self, rate: int, seconds: int, each_second: Callable[[], None]) -> Any:
@@ -178,10 +181,11 @@ class Deployment(contextlib.ExitStack):
         return held, missed
 
 
-def measure(kind: str, options: argparse.Namespace, reader: Reader) -> dict[str, str]:
-    print(DEPLOYMENTS[kind], file=sys.stderr)
+def measure(
+    kind: str, protocol: str, options: argparse.Namespace, reader: Reader
+) -> dict[str, str]:
     with Deployment(options, reader) as deployment:
-        processes = deployment.start(kind)
+        processes = deployment.start(kind, protocol)
         if kind == options.deployments[0]:  # warms up RocketMQ's JVM
             deployment.run(options.first_rate, options.seconds, {})
         steady = deployment.run(options.rate, 2 * options.seconds, processes)
@@ -207,6 +211,7 @@ def parse_options() -> argparse.Namespace:
     add("dunlin", type=os.path.abspath)
     add("load", type=os.path.abspath)
     add("--deployments", nargs="+", choices=DEPLOYMENTS, default=list(DEPLOYMENTS))
+    add("--protocols", nargs="+", choices=PROTOCOLS, default=["remoting"])
     add("--devices", type=int, default=5000)
     add("--rate", type=int, default=2000, help="reports per second at which CPU time is measured")
     add("--first-rate", type=int, default=20_000, help="where the search for the highest begins")
@@ -230,8 +235,9 @@ def main() -> None:
             server.start().topic(TOPIC, QUEUES)
             server.configure(maxTransferCountOnMessageInMemory=1000)
             reader = Reader(server)
-            for kind in options.deployments:
-                columns[DEPLOYMENTS[kind]] = measure(kind, options, reader)
+            for kind, protocol in itertools.product(options.deployments, options.protocols):
+                print(title := DEPLOYMENTS[kind] + PROTOCOLS[protocol], file=sys.stderr)
+                columns[title] = measure(kind, protocol, options, reader)
         finally:
             if columns:
                 print(f"| Measure | {' | '.join(columns)} |\n|---|" + "---|" * len(columns))
