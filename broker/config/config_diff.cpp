@@ -51,7 +51,8 @@ bool same(const Message& a, const Message& b, const FieldDescriptor& f) {
 // These keys act differently when they are set, even to their defaults.
 bool is_presence_significant(const std::string& key) {
   return key == "limits.queue_messages_max" || key == "limits.queue_bytes_max" ||
-         key == "store.postgresql.bytes_max" || key == "access.jwt.acl_claim";
+         key == "store.postgresql.bytes_max" || key == "store.postgresql.batch_interval_ms" ||
+         key == "access.jwt.acl_claim";
 }
 
 class comparison {

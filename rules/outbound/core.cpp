@@ -126,7 +126,7 @@ void outbound_core::store(uint64_t ticket, std::string records, uint32_t count, 
   else if (batch_interval_ms_ > 0)
     note_clients(records, now);
   if (spool_is_shared_ && options_.rule.acknowledge() == proto::Rule::STORED) {
-    postponed_.note_store(count, now.at);
+    postponed_.note_store(count, unwritten_messages_ > 0 || postponed_.has_unwritten(), now.at);
     must_be_written = must_be_written || has_qos2(records);
   }
   writer_.add(ticket, std::move(records), count);
@@ -158,6 +158,8 @@ std::optional<outbound_core::time_point> outbound_core::try_postpone_round(insta
   if (!spool_is_shared_ || options_.rule.acknowledge() != proto::Rule::STORED ||
       next_round_.must_be_written || !expects_confirmations() || !has_place())
     return std::nullopt;
+  // After a crash, those would be sent again, and no newer message would follow them.
+  if (options_.keeps_order() && has_written_entries_) return std::nullopt;
   const int64_t oldest_ms = backlog_.messages() > 0 ? now.ms - backlog_.oldest_ms() : 0;
   return postponed_.try_postpone(
       {.until_sent = std::max({now.at, lanes_.due_if_added(now.at), next_send()}) - now.at,

@@ -101,6 +101,7 @@ class outbound_core {
              bool must_be_written = false, bool may_wait = false, bool may_overfill = false,
              bool may_drop = false);
   void set_short_of_space(bool is_short) { short_of_space_ = is_short; }  // as the spool says
+  void set_has_written_entries(bool has) { has_written_entries_ = has; }  // likewise
   // Bytes until the spool is full. A rule that drops messages always has room.
   uint64_t room(instant now) const;
   void note_refused(uint64_t count, instant now);  // messages that the broker has not routed
@@ -264,7 +265,7 @@ class outbound_core {
   bool spool_is_shared_;
   uint32_t batch_interval_ms_;
   uint64_t shared_bytes_max_;
-  bool short_of_space_ = false;
+  bool short_of_space_ = false, has_written_entries_ = false;
   uint64_t unwritten_messages_ = 0, messages_so_far_, changes_ = 0;  // for load()
   waiting_round next_round_;
   written_round round_;

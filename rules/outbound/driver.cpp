@@ -30,10 +30,15 @@ std::function<void(driver_input)> driver::poster() const {
   };
 }
 
+void driver::note_spool() {
+  core_.set_short_of_space(config_.store->is_short_of_space());
+  core_.set_has_written_entries(config_.store->has_written_entries(rule_));
+}
+
 void driver::store(rules::store s, std::function<void(ec)> answer) {
   auto ticket = next_ticket_++;
   tickets_.emplace(ticket, std::move(answer));
-  core_.set_short_of_space(config_.store->is_short_of_space());
+  note_spool();
   core_.store(ticket, std::move(s.records), s.count, now(), s.must_be_written, s.may_wait,
               s.may_overfill, s.may_drop);
   run();
@@ -46,6 +51,7 @@ void driver::hold_until_written(completion_guard hold, bool is_urgent) {
 }
 
 void driver::handle(const progress& p) {
+  note_spool();
   std::visit([this](auto& e) { on(e); }, *p.what);
   run();
 }

@@ -94,6 +94,7 @@ class driver {
   bool has_room_for_letters() const;
 
  private:
+  void note_spool();
   void run();  // carries out what the core has decided
   void carry_out(effect::write_entry& e);
   void carry_out(effect::write_held&) { config_.store->write_held(rule_); }

@@ -4,7 +4,7 @@
 // Used by outbound_core. With order: device each client has a lane, which has one batch in flight
 // at most. A message queue whose batches need equal properties has a lane for each set of
 // properties. Otherwise there is one lane. A lane that is not full waits until `linger` after the
-// previous batch of any lane, so a lone message does not wait.
+// previous batch of any lane, so a lone message does not wait. Only the very first one does.
 //
 //   lanes waiting({.full_messages = 32, .linger = std::chrono::milliseconds(5)});
 //   waiting.add(key, message, bytes, now);

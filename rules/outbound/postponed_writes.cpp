@@ -8,8 +8,9 @@
 namespace dunlin::rules {
 
 // The averages span as many intervals as the pacer has tokens.
-void postponed_writes::note_store(uint32_t messages, time_point now) {
+void postponed_writes::note_store(uint32_t messages, bool overlaps, time_point now) {
   if (interval_ == duration::zero()) return;
+  if (overlaps) overlapped_at_ = now;
   constexpr double intervals = batch_pacer::tokens_max;
   const double kept = std::exp((stored_at_ - now) / (interval_ * intervals));
   stored_at_ = now;
@@ -26,9 +27,10 @@ void postponed_writes::note_confirmation(duration took) {
   confirmation_ = confirmation_ ? *confirmation_ + (took - *confirmation_) / 4 : took;
 }
 
-// On average. The pacer lets one store in each interval pass, and every full batch.
+// On average. The pacer lets pass one store in each interval, stores that await each other, and
+// every full batch.
 postponed_writes::duration postponed_writes::paced_wait() const {
-  if (stores_ <= 1) return {};
+  if (stores_ <= 1 || stored_at_ - overlapped_at_ > std::chrono::seconds(1)) return {};
   const double until_full = std::min(1.0, batch_pacer::full_messages / messages_);
   return std::chrono::duration_cast<duration>(interval_ * until_full / 2);
 }

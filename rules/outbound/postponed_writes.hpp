@@ -3,7 +3,7 @@
 // decisions/2027-01-10-a-prompt-backend-needs-no-write.md
 //
 //   postponed_writes p(20ms);
-//   p.note_store(count, now);
+//   p.note_store(count, overlaps, now);
 //   if (const auto due = p.try_postpone(wait, is_quiet, now)) p.add(sequence, *due);
 //   if (now >= p.due()) { p.begin_writing(); spool->write_held(rule); }
 //   p.end_before(sequence + 1);  // the backend has confirmed the entry, or it is committed
@@ -24,7 +24,8 @@ class postponed_writes {
   // The interval is that of the pacer for the writes (base/batch_pacer.hpp).
   explicit postponed_writes(duration batch_interval) : interval_(batch_interval) {}
 
-  void note_store(uint32_t messages, time_point now);
+  // `overlaps`: an earlier store still waits for its answer.
+  void note_store(uint32_t messages, bool overlaps, time_point now);
   void note_commit(duration took);        // of a write that was not postponed
   void note_confirmation(duration took);  // of a request to the backend
 
@@ -53,7 +54,7 @@ class postponed_writes {
   duration interval_;
   // Averages for one interval.
   double stores_ = 0, messages_ = 0;
-  time_point stored_at_;
+  time_point stored_at_, overlapped_at_;
   duration commit_{0};
   std::optional<duration> confirmation_;
 

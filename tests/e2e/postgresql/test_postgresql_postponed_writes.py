@@ -24,9 +24,10 @@ def hook():
 
 
 @pytest.fixture
-def node(database, make_node, hook):
+def node(request, database, make_node, hook):
     """Its rule has learned that the backend is faster than a write, also on a busy machine."""
     rule = {"id": "up", "type": "outbound", "topic": "up", "connector": "remote"}
+    rule |= getattr(request, "param", {})
     node = make_node(database.config() | {"connectors": [hook.connector()], "rules": [rule]})
     database.sql("""CREATE TABLE public.written(records bytea);
         CREATE FUNCTION public.note() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER AS $$ BEGIN
@@ -86,6 +87,23 @@ def test_the_commit_acknowledges_what_a_hanging_backend_has_got(database, node, 
     await_rule(node.start(), sent=1, lag=0)
     first, again = attempts(hook, "report")
     assert first == again
+
+
+@pytest.mark.parametrize("node", [{"order": "device"}], indirect=True)
+def test_with_an_order_the_database_never_has_only_an_older_report(database, node, hook):
+    device = clean(node, "d")
+    slow_down(database, "DELETE", "spool", 0.5)
+    assert device.publish_acked("up/x", "older", qos=2) == 0
+    await_rule(node, sent=2, lag=0)
+    assert device.publish_acked("up/x", "newer") == 0
+    assert written(database, "newer") or database.sql("SELECT count(*) FROM dunlin.spool") == "0"
+
+    def skips_the_write():
+        await_empty_tables(database)
+        before = written(database, "report")
+        return device.publish_acked("up/x", "report") == 0 and written(database, "report") == before
+
+    wait_until(skips_the_write, 60, "a report that is not written")
 
 
 def test_a_failed_write_acknowledges_nothing_and_frees_no_id(database, node, hook):

@@ -64,6 +64,7 @@ api::task<> database_status::watch(api::provider& p) {
 // -- totals -------------------------------------------------------------------
 
 // The reporter counts until a whole count has followed the last write, and the others read each one.
+// One node prunes the routes every ten seconds, so changes without a lane are counted then.
 bool database_status::needs_census() {
   using postgresql::due_work;
   const due_work due = db_.view().due;
@@ -76,11 +77,11 @@ bool database_status::needs_census() {
 void database_status::count() {
   if (!needs_census() || counting_.exchange(true)) return;
   const auto counted = [this](const absl::StatusOr<database_queries::census>& c) {
+    is_reporter_ = !c.ok() || c->is_reporter;  // a call that has failed may have committed
     if (c.ok()) {
       const std::lock_guard lock(mutex_);
       if (c->totals.counted_ms != totals_.counted_ms && counts_left_ > 0) --counts_left_;
       totals_ = c->totals;
-      is_reporter_ = c->is_reporter;
       inbox_gate& gate = *node_.inboxes;
       gate.offline_sessions = totals_.offline_sessions;
       gate.delayed_messages = totals_.delayed_messages;

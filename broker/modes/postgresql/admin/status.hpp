@@ -52,11 +52,10 @@ class database_status {
   metrics::counters& gauges_;
   postgresql::database& db_;
   const uint64_t bytes_max_;
-  std::atomic<bool> counting_{false}, is_isolated_{false};
+  std::atomic<bool> counting_{false}, is_reporter_{false}, is_isolated_{false};
   std::atomic<uint64_t> peer_heartbeat_ms_{0};  // the latest that is known, by boot_clock_ms()
   mutable std::mutex mutex_;
   operate::database_totals totals_;
-  bool is_reporter_ = false;
   postgresql::due_work::version seen_writes_;
   int counts_left_ = 0;  // until the totals include those writes
   database_queries queries_;

@@ -132,6 +132,12 @@ std::string connection::local_host() const {
   return reaches_other_machines(address) ? numeric_host(address) : host_of_machine();
 }
 
+// The first read may only find the server's last error.
+void connection::close_if_broken() {
+  for (int reads = 0; reads < 2 && is_open(); ++reads)
+    if (PQconsumeInput(connection_) == 0) close();
+}
+
 void connection::close() {
   PQfinish(std::exchange(connection_, nullptr));
   prepared_.clear();

@@ -72,6 +72,7 @@ class connection {
   // server or proxy, another address of the machine: loopback only if it has none.
   std::string local_host() const;
 
+  void close_if_broken();                        // between statements; it sends nothing
   void close();                                  // the next statement connects again
   bool timed_out() const { return timed_out_; }  // the last statement
   // From any thread: the running statement and all later ones return Cancelled.

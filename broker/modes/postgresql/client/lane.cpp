@@ -2,6 +2,8 @@
 
 #include <pthread.h>
 
+#include <optional>
+
 #include <utility>
 
 #include "base/log.hpp"
@@ -96,16 +98,26 @@ void lane::stop() {
 
 void lane::run() {
   ::pthread_setname_np(::pthread_self(), ("pg-" + options_.name).substr(0, 15).c_str());
-  for (;;) {
+  for (uint64_t seen_beats = 0;;) {
     std::unique_lock lock(mutex_);
-    changed_.wait(lock, [&] { return stopping_ || !calls_.empty(); });
-    if (calls_.empty()) return;
-    call next = std::move(calls_.front());
-    calls_.pop_front();
+    changed_.wait_for(lock, std::chrono::seconds(1), [&] { return stopping_ || !calls_.empty(); });
+    const bool has_beaten = std::exchange(seen_beats, beats_) != beats_;
+    if (calls_.empty() && stopping_) return;
+    if (calls_.empty() && !has_beaten) continue;
+    std::optional<call> next;
+    if (!calls_.empty()) {
+      next = std::move(calls_.front());
+      calls_.pop_front();
+    }
     const bool reconnects = std::exchange(server_changed_, false);
     lock.unlock();
     if (reconnects) connection_.close();
-    execute(std::move(next));
+    if (next) {
+      execute(std::move(*next));
+    } else {  // the lease stands for idle lanes too
+      connection_.close_if_broken();
+      connect_for_call().IgnoreError();
+    }
   }
 }
 

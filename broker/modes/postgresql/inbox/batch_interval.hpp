@@ -1,6 +1,6 @@
 // The pacer's interval for messages, unless store.postgresql.batch_interval_ms is set. Pure.
 //
-// It grows with the number of nodes, so that a cluster of any size starts at most 500 batches of a
+// It grows with the number of nodes, so that a cluster of up to ten starts at most 500 batches of a
 // kind per second. It also grows while calls take longer than their recent minimum: they then wait
 // for the database's CPU, and more calls would only wait longer. Distance and the time of a sync
 // are part of the minimum, so they do not count.

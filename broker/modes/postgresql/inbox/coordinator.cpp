@@ -81,11 +81,6 @@ uint64_t coordinator::live_nodes() const {
       std::ranges::count(view_.nodes, false, &postgresql::node_row::expelled));
 }
 
-uint64_t coordinator::message_interval_ms() const {
-  const uint64_t configured = service_.batch_interval_ms;
-  return service_.adapts_batch_interval ? interval_.ms(live_nodes(), configured) : configured;
-}
-
 void coordinator::when_leased(std::function<void()> f) {
   if (awaiting_lease_.empty() && store().has_lease()) return f();
   awaiting_lease_.push_back(std::move(f));

@@ -21,7 +21,6 @@
 #include <vector>
 
 #include "base/batch_pacer.hpp"
-#include "broker/modes/postgresql/inbox/batch_interval.hpp"
 #include "broker/modes/postgresql/inbox/known_positions.hpp"
 #include "broker/modes/postgresql/inbox/messages.hpp"
 #include "broker/modes/postgresql/inbox/store/store.hpp"
@@ -105,8 +104,6 @@ class coordinator final : public pinned<coordinator_actor::base> {
   // The clients that use the database decide whether calls are paced (paced_call.hpp).
   void note_client(std::string_view client_id) { clients_.add(client_id, home().now_ms()); }
   bool has_few_clients() { return clients_.are_few(home().now_ms()); }
-  void note_append(uint64_t took_ms) { interval_.note_call(took_ms); }
-  uint64_t message_interval_ms() const;
   uint64_t live_nodes() const;
 
   // A callback for the store that runs `f` in this actor.
@@ -127,7 +124,6 @@ class coordinator final : public pinned<coordinator_actor::base> {
   service& service_;
   cluster_view view_;
   recent_clients clients_;
-  batch_interval interval_;
   std::vector<std::function<void()>> awaiting_lease_;
   std::unique_ptr<inbox::claims> claims_;
   std::unique_ptr<inbox::subscriptions> subscriptions_;

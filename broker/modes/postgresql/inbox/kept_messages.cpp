@@ -66,7 +66,9 @@ void kept_messages::send_batch() {
   ++co_.node().inboxes->unfinished;
   co_.store().keep(
       std::move(retained), std::move(b.delayed),
-      co_.reply<bool>([this, done = std::move(b.done), forwarded = std::move(b.forwarded)](bool) {
+      co_.reply<bool>([this, done = std::move(b.done), forwarded = std::move(b.forwarded),
+                       sent_ms = co_.home().now_ms()](bool) {
+        pace_.note_commit(sent_ms);
         writing_ = false;
         --co_.node().inboxes->unfinished;
         for (const auto& f : done) f(true);

@@ -19,9 +19,11 @@ batch_pacer::batch paced_call::batch_of(size_t requests, bool is_urgent) const {
 }
 
 uint64_t paced_call::interval_ms() const {
-  if (per_interval_ == 0) return co_.message_interval_ms();
+  const uint64_t configured = co_.shared().batch_interval_ms;
   // Rounded up, because 0 turns the pacing off.
-  return (co_.shared().batch_interval_ms + per_interval_ - 1) / per_interval_;
+  if (per_interval_ > 0) return (configured + per_interval_ - 1) / per_interval_;
+  return co_.shared().adapts_batch_interval ? interval_.ms(co_.live_nodes(), configured)
+                                            : configured;
 }
 
 uint64_t paced_call::wall_ms() const {

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "base/batch_pacer.hpp"
+#include "broker/modes/postgresql/inbox/batch_interval.hpp"
 #include "broker/modes/postgresql/inbox/coordinator.hpp"
 
 namespace dunlin::inbox {
@@ -19,6 +20,7 @@ class paced_call {
   bool try_start(size_t requests, bool is_urgent);
   // The same, but it takes no token.
   bool could_start();
+  void note_commit(uint64_t sent_ms) { interval_.note_call(co_.home().now_ms() - sent_ms); }
 
  private:
   batch_pacer::batch batch_of(size_t requests, bool is_urgent) const;
@@ -29,6 +31,7 @@ class paced_call {
   coordinator& co_;
   const uint32_t per_interval_ = 0;  // 0: for messages
   batch_pacer pacer_;
+  batch_interval interval_;
   bool has_timer_ = false;
 };
 

@@ -153,6 +153,11 @@ void database_spool::write_held(const std::string& rule) {
   send_entries();
 }
 
+bool database_spool::has_written_entries(const std::string& rule) const {
+  const std::lock_guard lock(mutex_);
+  return unwritten_.has_written(source_of(rule));
+}
+
 void database_spool::remove(const std::string& rule, uint64_t before, uint64_t) {
   const std::lock_guard lock(mutex_);
   unwritten_.remove(source_of(rule), before);

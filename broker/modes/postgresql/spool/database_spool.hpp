@@ -48,6 +48,7 @@ class database_spool final : public rules::spool {
   void hold(const std::string& rule, rules::spool_entry entry, done answer,
             done committed) override;
   void write_held(const std::string& rule) override;
+  bool has_written_entries(const std::string& rule) const override;
   void remove(const std::string& rule, uint64_t before, uint64_t next_message) override;
   void read(const std::string& rule, uint64_t from, uint64_t to, size_t bytes_max,
             std::function<void(entries)> answer) override;

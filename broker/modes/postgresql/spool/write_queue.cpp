@@ -60,8 +60,15 @@ bool write_queue::has_unwritten(int64_t source) const {
   return own != sources_.end() && own->second.answered > 0;
 }
 
+bool write_queue::has_written(int64_t source) const {
+  const auto own = sources_.find(source);
+  return (own != sources_.end() && own->second.queued_end != 0) || removals_.contains(source) ||
+         taken_removals_.contains(source);
+}
+
 write_queue::batch write_queue::take(size_t bytes_max) {
-  batch b{{}, std::exchange(removals_, {})};
+  taken_removals_ = std::exchange(removals_, {});
+  batch b{{}, taken_removals_};
   for (size_t bytes = 0; !queued_.empty() && bytes < bytes_max; queued_.pop_front())
     bytes += b.items.emplace_back(std::move(queued_.front())).bytes();
   return b;
@@ -69,6 +76,7 @@ write_queue::batch write_queue::take(size_t bytes_max) {
 
 void write_queue::finish(const std::vector<item>& items) {
   for (const item& i : items) forget(i);
+  taken_removals_.clear();
 }
 
 }  // namespace dunlin::spool

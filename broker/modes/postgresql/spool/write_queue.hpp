@@ -42,6 +42,8 @@ class write_queue {
   void queue_held_of(int64_t source) { queue_held(sources_[source], UINT64_MAX); }
   // Whether the source has answered entries that a read would miss.
   bool has_unwritten(int64_t source) const;
+  // Whether it has entries that are queued or written, and whose removal has not ended.
+  bool has_written(int64_t source) const;
 
   bool has_items() const { return !queued_.empty(); }
   bool has_removals() const { return !removals_.empty(); }
@@ -62,7 +64,7 @@ class write_queue {
 
   std::map<int64_t, source_state> sources_;
   std::deque<item> queued_;
-  std::map<int64_t, uint64_t> removals_;
+  std::map<int64_t, uint64_t> removals_, taken_removals_;
   size_t answered_bytes_ = 0;
 };
 

@@ -55,9 +55,9 @@ struct timed_rule {
       run(microseconds(static_cast<int64_t>(gap_s(random) * 1e6)));
     }
   }
-  // The number of PUBACKs that one publisher gets in two seconds.
-  size_t with_window(int window) {
-    on_answer = [this] { store(0); };
+  // The number of PUBACKs that one program gets in two seconds, on so many connections in turn.
+  size_t with_window(int window, int clients = 1) {
+    on_answer = [this, clients] { store(static_cast<int>(stored_at.size()) % clients); };
     for (int i = 0; i < window; ++i) store(0);
     run(2s);
     return waits.size();
@@ -165,6 +165,12 @@ TEST(PostponedWrites, APublisherWithAWindowKeepsItsRate) {
           EXPECT_GE(r.with_window(window) * 100, writing.with_window(window) * 95)
               << commit << ' ' << backend << ' ' << linger_ms << ' ' << window;
         }
+}
+
+TEST(PostponedWrites, ClientsThatAwaitEachOtherKeepTheirRate) {
+  timed_rule r(2ms, 4ms), writing(2ms, 4ms, 5, false);
+  for (timed_rule* one : {&r, &writing}) one->with_window(1, 20);
+  EXPECT_GE(r.waits.size() * 100, writing.waits.size() * 95);
 }
 
 TEST(PostponedWrites, ASlowOrAbsentBackendCostsNoMoreCommitsOrTime) {

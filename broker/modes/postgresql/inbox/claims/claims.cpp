@@ -421,8 +421,12 @@ void claims::tick() {
              to_claim_.stands(now_ms) ||
                  (has_awaited_release_ && to_release_.size() > release_limit_.value()),
              now_ms);
-  if (co_.home().now_ms() < next_sweep_ms_) return;
-  next_sweep_ms_ = co_.home().now_ms() + sweep_interval_ms;
+  if (now_ms >= next_sweep_ms_ && co_.view().due.sweep) {
+    next_sweep_ms_ = now_ms + sweep_interval_ms;
+    send_sweep();
+  }
+  if (now_ms < next_check_ms_) return;
+  next_check_ms_ = now_ms + sweep_interval_ms;
   // Drops the CONNECTs whose clients have given up.
   std::vector<key> waiting(blocked_.begin(), blocked_.end());
   to_claim_.for_each([&](const key& id) {
@@ -430,7 +434,6 @@ void claims::tick() {
   });
   for (const key& id : waiting)
     if (entries_.contains(id)) advance(id);
-  if (co_.view().due.sweep) send_sweep();
 }
 
 void claims::send_sweep() {

@@ -113,7 +113,7 @@ class claims {
   size_t waiting_connects_ = 0;
   int64_t known_claim_ = 0;  // the highest one in any result
   bool claiming_ = false, loading_ = false, releasing_ = false, sweeping_ = false;
-  uint64_t next_sweep_ms_ = 0;
+  uint64_t next_sweep_ms_ = 0, next_check_ms_ = 0;
 };
 
 }  // namespace dunlin::inbox

@@ -174,7 +174,7 @@ void writer::send_part(std::shared_ptr<const append_request> request, append_req
   auto committed = [this, request, rest = std::move(second), all = std::move(earlier),
                     jobs = std::move(jobs),
                     sent_ms = co_.home().now_ms()](append_result result) mutable {
-    co_.note_append(co_.home().now_ms() - sent_ms);
+    pace_.note_commit(sent_ms);
     announce(*request, result);
     group_gates_.committed(*request);
     const std::vector<int64_t> skipped = std::exchange(result.skipped, {});

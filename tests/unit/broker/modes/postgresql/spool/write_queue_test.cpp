@@ -42,6 +42,20 @@ TEST_F(WriteQueue, WhatIsRemovedInTimeNeedsNoCall) {
   EXPECT_FALSE(q.has_items() || q.has_removals() || q.has_unwritten(1));
 }
 
+TEST_F(WriteQueue, AnEntryCountsAsWrittenUntilItsRemovalHasEnded) {
+  append(true);
+  EXPECT_FALSE(q.has_written(1));
+  q.queue_held_of(1);
+  commit(q.take(SIZE_MAX));
+  EXPECT_TRUE(q.has_written(1));
+  q.remove(1, appended);
+  EXPECT_TRUE(q.has_written(1));
+  const auto removal = q.take(SIZE_MAX);
+  EXPECT_TRUE(q.has_written(1));
+  commit(removal);
+  EXPECT_FALSE(q.has_written(1));
+}
+
 TEST_F(WriteQueue, HeldEntriesAreWrittenByAgeAndBeforeADurableOne) {
   for (int i = 0; i < 3; ++i) append(true);
   q.queue_held(0);
