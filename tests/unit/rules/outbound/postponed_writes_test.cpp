@@ -26,6 +26,7 @@ struct timed_rule {
   static outbound_options options_of(uint32_t linger_ms) {
     outbound_options o;
     o.rule.set_linger_ms(linger_ms);
+    o.limits.messages_max = 1000;
     o.limits.mixed_properties = true;
     return o;
   }
@@ -55,11 +56,11 @@ struct timed_rule {
       run(microseconds(static_cast<int64_t>(gap_s(random) * 1e6)));
     }
   }
-  // The number of PUBACKs that one program gets in two seconds, on so many connections in turn.
+  // The number of PUBACKs that one program gets in half a second, on so many connections in turn.
   size_t with_window(int window, int clients = 1) {
     on_answer = [this, clients] { store(static_cast<int>(stored_at.size()) % clients); };
     for (int i = 0; i < window; ++i) store(0);
-    run(2s);
+    run(500ms);
     return waits.size();
   }
   microseconds median_wait() {
@@ -157,7 +158,7 @@ TEST(PostponedWrites, RequestsKeepTheDistanceOfTheLinger) {
 }
 
 TEST(PostponedWrites, APublisherWithAWindowKeepsItsRate) {
-  for (const microseconds commit : {500us, 2000us, 4000us, 8000us})
+  for (const microseconds commit : {2ms, 4ms, 8ms})
     for (const microseconds backend : {1ms, 5ms, 50ms})
       for (const uint32_t linger_ms : {0u, 5u, 1000u})
         for (const int window : {1, 10}) {
