@@ -10,7 +10,7 @@ namespace {
 std::vector<operate::receiver_backlog> unread_of(const std::vector<rules::topic_status>& topics) {
   std::vector<operate::receiver_backlog> all;
   for (const rules::topic_status& t : topics)
-    if (t.unread > 0)
+    if (t.unread > 0 && t.retention_s > 0)
       all.push_back({.of = operate::receiver_backlog::kind::queue,
                      .name = t.name,
                      .length = {t.unread, t.bytes / t.messages * t.unread},

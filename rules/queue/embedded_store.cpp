@@ -157,7 +157,7 @@ absl::Status embedded_store::append(const std::string& topic,
   for (const auto& m : batch) bytes += m.body.size();
   if (!db_.has_room())
     return absl::ResourceExhaustedError("queue: less than store.reserve_bytes is free on the disk");
-  if (auto s = make_room(topic, t, batch.size(), bytes); !s.ok()) return s;
+  if (auto s = make_room(topic, t, batch.size(), bytes, now); !s.ok()) return s;
   for (const auto& m : batch) {
     auto value = encode(m, clock_ms(now), t.bytes_total);
     batch_.Put(db_.family(messages_family), message_key(topic, t.next++), value);
@@ -168,7 +168,7 @@ absl::Status embedded_store::append(const std::string& topic,
 }
 
 absl::Status embedded_store::make_room(const std::string& topic, topic_state& t, size_t messages,
-                                       size_t bytes) {
+                                       size_t bytes, time_point now) {
   auto over = [&] {
     return t.next - t.first + messages > limits_.messages_max() ||
            t.bytes + bytes > limits_.bytes_max();
@@ -177,10 +177,14 @@ absl::Status embedded_store::make_room(const std::string& topic, topic_state& t,
     auto done = UINT64_MAX;  // every group has acknowledged the messages before it
     for (const auto& [name, g] : t.groups)
       if (holds_back(g)) done = std::min(done, g.low);
-    if (done <= t.first || done == UINT64_MAX) return full(topic, t);
     // Some more than needed, so that it is not done for every message.
     auto some = std::max<uint64_t>(messages, (t.next - t.first) / 16);
-    drop_before(topic, t, std::min(done, t.first + some));
+    const uint64_t first = t.first, end = std::min({done, first + some, t.next});
+    if (done == UINT64_MAX)
+      drop_old(topic, t, end, now);  // what groups that are away have kept
+    else if (end > first)
+      drop_before(topic, t, end);
+    if (t.first == first) return full(topic, t);
   }
   return absl::OkStatus();
 }
@@ -223,14 +227,16 @@ embedded_store::range embedded_store::iterate(std::string from, std::string to) 
 // --- cleaning up ---
 
 void embedded_store::clean_up(time_point now) {
-  const auto oldest_ms = clock_ms(now) - int64_t{1000} * limits_.retention_s();
   const auto idle_since = now - std::chrono::seconds(limits_.group_expiry_s());
   for (auto& [topic, t] : topics_) {
-    drop_old(topic, t, oldest_ms);
+    uint64_t end = t.next;
+    for (const auto& [name, g] : t.groups)  // a full disk counts as a full topic
+      if (keeps_unread(g) && (!g.away || db_.has_room())) end = std::min(end, g.low);
+    drop_old(topic, t, end, now);
     std::vector<std::string> forgotten;
     for (auto& [name, g] : t.groups) {
       if (!g.away && g.used < idle_since) put_away(topic, name, g);
-      if (g.away && is_new(t, g)) forgotten.push_back(name);
+      if (g.away && !keeps_unread(g) && is_new(t, g)) forgotten.push_back(name);
     }
     for (const auto& name : forgotten) remove_group(topic, name);
   }
@@ -246,9 +252,11 @@ void embedded_store::clean_up(time_point now) {
   log_expired_after_ = now + expiry_log_interval;
 }
 
-void embedded_store::drop_old(const std::string& topic, topic_state& t, int64_t oldest_ms) {
-  if (t.first == t.next) return;
-  auto at = iterate(message_key(topic, t.first), message_key(topic, t.next));
+void embedded_store::drop_old(const std::string& topic, topic_state& t, uint64_t end,
+                              time_point now) {
+  if (t.first >= end) return;
+  const auto oldest_ms = clock_ms(now) - int64_t{1000} * limits_.retention_s();
+  auto at = iterate(message_key(topic, t.first), message_key(topic, end));
   auto before = t.first;
   for (; at.it->Valid() && decode_head(at.it->value().ToStringView()).stored_ms < oldest_ms;
        at.it->Next()) {
@@ -268,7 +276,9 @@ void embedded_store::put_away(const std::string& topic, const std::string& group
             {{"topic", topic},
              {"group", group},
              {"reason", "it was not used for embedded_queue.group_expiry_s"},
-             {"hint", "if it returns, it resumes at its previous position"}});
+             {"hint",
+              "if it returns, it resumes at its previous position. If it will not, `dunlin queue "
+              "remove-group` releases its messages"}});
   g.away = true;
   g.out.clear();
   g.by_time.clear();

@@ -46,8 +46,9 @@ class embedded_store {
   // When the next message is to be delivered again; max(): all are acknowledged.
   time_point next_visible(const std::string& topic, const std::string& group) const;
 
-  // Removes messages that are too old. Groups that nobody uses hold back nothing any more, and are
-  // forgotten when the messages are gone that they have acknowledged.
+  // Removes messages that are too old, unless a group keeps them. Groups that nobody uses no longer
+  // hold back a full topic. Those that keep nothing are forgotten when the messages are gone that
+  // they have acknowledged.
   void clean_up(time_point now);
   bool remove_group(const std::string& topic, const std::string& group);
   // As embedded_queue::purge(). Nothing: there is no such topic.
@@ -117,11 +118,16 @@ class embedded_store {
   absl::Status load_messages();
   int64_t clock_ms(time_point now) const;
 
-  absl::Status make_room(const std::string& topic, topic_state& t, size_t messages, size_t bytes);
+  absl::Status make_room(const std::string& topic, topic_state& t, size_t messages, size_t bytes,
+                         time_point now);
   absl::Status full(const std::string& topic, const topic_state& t) const;
   void drop_before(const std::string& topic, topic_state& t, uint64_t before);
-  void drop_old(const std::string& topic, topic_state& t, int64_t oldest_ms);
-  static uint64_t unread(const topic_state& t, uint64_t before);
+  void drop_old(const std::string& topic, topic_state& t, uint64_t end, time_point now);
+  uint64_t unread(const topic_state& t, uint64_t before) const;
+  // Whether the group's unread messages outlast the retention. A configured one has no exception.
+  bool keeps_unread(const group_state& g) const {
+    return g.established && !limits_.has_retention_s();
+  }
   static bool holds_back(const group_state& g) { return g.established && !g.away; }
   static bool is_new(const topic_state& t, const group_state& g);
   void put_away(const std::string& topic, const std::string& group, group_state& g);

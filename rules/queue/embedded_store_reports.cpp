@@ -31,11 +31,11 @@ absl::Status embedded_store::full(const std::string& topic, const topic_state& t
 }
 
 // How many messages before this one are missing to the group that has acknowledged the fewest.
-uint64_t embedded_store::unread(const topic_state& t, uint64_t before) {
+uint64_t embedded_store::unread(const topic_state& t, uint64_t before) const {
   uint64_t most = 0;
   bool has_reader = false;
   for (const auto& [name, g] : t.groups) {
-    if (!holds_back(g)) continue;
+    if (!holds_back(g) && !keeps_unread(g)) continue;
     has_reader = true;
     const auto acked = std::distance(g.acked.begin(), g.acked.lower_bound(before));
     const auto from = std::max(g.low, t.first);
@@ -53,7 +53,6 @@ std::vector<topic_status> embedded_store::describe(time_point now) const {
     to.messages = t.next - t.first;
     to.bytes = t.bytes;
     to.expired = t.expired;
-    to.retention_s = limits_.retention_s();
     const auto is_behind = [](const auto& a, const auto& b) {
       return std::pair(!holds_back(a.second), a.second.low) <
              std::pair(!holds_back(b.second), b.second.low);
@@ -61,6 +60,13 @@ std::vector<topic_status> embedded_store::describe(time_point now) const {
     const auto last = std::ranges::min_element(t.groups, is_behind);
     const bool has_reader = last != t.groups.end() && holds_back(last->second);
     const auto [unread, age_ms] = backlog_of(topic, has_reader ? last->first : "", now);
+    // Groups that are away lose their old messages when the topic is full.
+    const bool fills =
+        to.messages > limits_.messages_max() / 2 || to.bytes > limits_.bytes_max() / 2;
+    const auto keeps = [&](const auto& g) {
+      return keeps_unread(g.second) && (has_reader || !fills);
+    };
+    to.retention_s = std::ranges::any_of(t.groups, keeps) ? 0 : limits_.retention_s();
     to.unread = unread;
     to.unread_age_s = static_cast<uint64_t>(std::max<int64_t>(age_ms, 0)) / 1000;
     for (const auto& [name, g] : t.groups)

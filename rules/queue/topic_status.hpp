@@ -24,7 +24,7 @@ struct topic_status {
   uint64_t expired = 0;
   // Of the group that has acknowledged the fewest, or of all messages if no group reads the topic.
   uint64_t unread = 0, unread_age_s = 0;
-  uint64_t retention_s = 0;
+  uint64_t retention_s = 0;  // 0: a group keeps the unread messages
   std::vector<group_status> groups;
 };
 

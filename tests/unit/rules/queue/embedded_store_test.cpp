@@ -149,6 +149,49 @@ TEST_F(EmbeddedStoreTest, AGroupThatIsAwayHoldsBackNothingAndEndsWithItsMessages
   EXPECT_FALSE(store_->remove_group("t", "there")) << "it has nothing to remember";
 }
 
+TEST_F(EmbeddedStoreTest, TheDefaultRetentionKeepsWhatAGroupHasNotRead) {
+  limits_.clear_retention_s();
+  open();
+  send("1");
+  ack("g", take("g"));
+  take("only_looks");
+  advance(100h);
+  EXPECT_EQ(topic().messages, 0u);
+  for (const char* body : {"2", "3"}) send(body);
+  open();
+  advance(1000h);
+  EXPECT_EQ(topic().retention_s, 0u) << "no deadline is announced";
+  const auto all = take("g");
+  ASSERT_EQ(bodies(all), "23");
+  ack("g", {all[0]});
+  advance(1h);
+  EXPECT_EQ(topic().messages, 1u);
+  EXPECT_EQ(topic().expired, 0u);
+  EXPECT_TRUE(store_->remove_group("t", "g"));
+  advance(1h);
+  EXPECT_EQ(topic().messages, 0u);
+}
+
+TEST_F(EmbeddedStoreTest, AFullTopicTakesOnlyOldMessagesOfItsLastGroupAndOnlyWhenThatIsAway) {
+  limits_.clear_retention_s();
+  limits_.set_messages_max(2);
+  open();
+  send("1");
+  ack("g", take("g"));
+  for (const char* body : {"2", "3"}) send(body);
+  const auto is_full = [this] { return !store_->append("t", {queue_message()}, now_).ok(); };
+  advance(49h);
+  EXPECT_TRUE(is_full()) << "the messages are not old";
+  take("g");
+  advance(47h);
+  EXPECT_TRUE(is_full()) << "the group is not away";
+  advance(2h);
+  EXPECT_GT(topic().retention_s, 0u) << "the loss is announced";
+  send("4");
+  EXPECT_EQ(topic().expired, 1u);
+  EXPECT_EQ(bodies(take("g")), "34");
+}
+
 TEST_F(EmbeddedStoreTest, RemovingAGroupThatIsAwayForgetsItsPosition) {
   for (const char* body : {"1", "2"}) send(body);
   ack("gone", take("gone"));
