@@ -62,7 +62,7 @@ class long_queue {
     uint32_t expires_s = 0;  // time of day; 0: never
     uint32_t bytes : 28 = 0;
     uint32_t qos : 2 = 0;
-    uint32_t retain : 1 = 0;
+    uint32_t retain : 1 = 0;  // of a page at the start: a part of it may expire, or has gone
     uint32_t is_shared : 1 = 0;
 
     void set_share(uint32_t share);  // once; 0: none

@@ -27,7 +27,7 @@ inline uint64_t messages_of(uint64_t number) {
   return is_page(number) ? number >> page_number_bits & 1023 : 1;
 }
 
-// A page expires with its last message. 0: never.
+// A page expires as a whole with its last message. 0: never.
 inline uint32_t later_expiry_s(uint32_t a, uint32_t b) { return a && b ? std::max(a, b) : 0; }
 
 }  // namespace dunlin::core

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "broker/core/sweep_step.hpp"
 #include "broker/routing/store/records.hpp"
 
 namespace dunlin {
@@ -136,6 +137,7 @@ void backlog::restore(std::span<core::long_queue::stored> all) {
   size_t pages_end = all.size();
   while (pages_end > 0 && core::is_in_log(all[pages_end - 1].number)) --pages_end;
   for (size_t i = 1; i <= all.size(); ++i) {
+    if (may_be_sparse(all[i - 1])) to_sweep_.insert(core::page_of(all[i - 1].number));
     waiting_.add(std::move(all[i - 1]));
     if (i > pages_end && (i % paged_at_once == 0 || i == all.size())) page_out(false);
   }
@@ -184,14 +186,65 @@ void backlog::page_out(bool is_read) {
   for (const filter& f : filters_) kept = std::max(kept, f.left);
   auto parts =
       waiting_.page_out(kept, least, [this] { return node_.disk->new_queue() | page_bits_; });
+  for (const core::long_queue::page_part& part : parts) watch_page(part.page, part.entries);
   if (!parts.empty()) send({.appends = std::move(parts)});
 }
 
-// One request at a time. Reading comes first, then a purge, and then the drops from the first page,
-// of which the store does not know yet.
+// A visit costs a read and a write. So it waits until a quarter of the entries' bytes has expired,
+// but lets no message wait for long.
+void backlog::watch_page(uint64_t page, std::span<const core::long_queue::stored> entries) {
+  constexpr uint64_t delay_max_ms = 600'000;
+  std::vector<std::pair<uint64_t, uint64_t>> expiries;  // with the bytes
+  uint64_t bytes = 0;
+  for (const core::long_queue::stored& s : entries) {
+    bytes += s.bytes;
+    if (s.expires_s != 0) expiries.emplace_back(s.expires_ms(clock_ms()), uint64_t{s.bytes});
+  }
+  if (expiries.empty()) return;
+  std::ranges::sort(expiries);
+  auto last = expiries.begin();
+  for (uint64_t sum = last->second; sum < bytes / 4 && last + 1 != expiries.end();)
+    sum += (++last)->second;
+  const uint64_t due_ms = std::min(last->first, expiries.front().first + delay_max_ms);
+  uint64_t& known_ms = sweep_ms_.try_emplace(page, due_ms).first->second;
+  known_ms = std::min(known_ms, due_ms);
+}
+
+void backlog::forget_page(uint64_t page) {
+  sweep_ms_.erase(page);
+  to_sweep_.erase(page);
+}
+
+void backlog::sweep_page() {
+  if (to_sweep_.empty() || node_.disk->count().refuses) return;
+  const uint64_t page = waiting_.page_to_filter(*to_sweep_.begin() - 1, SIZE_MAX);
+  to_sweep_.erase(to_sweep_.begin(), page ? to_sweep_.lower_bound(page) : to_sweep_.end());
+  if (page == 0) return;
+  const auto take = [this, page](page_lists lists, core::tally& t) {
+    constexpr uint64_t soon_ms = 10'000;
+    std::vector<core::long_queue::stored>& entries = lists.front();
+    const uint64_t now_ms = home_->now_ms();
+    const auto expires_by = [this](uint64_t ms) {
+      return
+          [this, ms](const core::long_queue::stored& s) { return s.expires_ms(clock_ms()) <= ms; };
+    };
+    const bool goes_whole = std::ranges::all_of(entries, expires_by(now_ms + soon_ms));
+    const auto changes = waiting_.take_filtered(
+        entries, [&](size_t i) { return goes_whole || !expires_by(now_ms)(entries[i]); });
+    forget_page(page);
+    std::erase_if(entries, expires_by(now_ms));
+    if (changes.was_found && !goes_whole) watch_page(page, entries);
+    return take_changes(changes, t, page, &core::tally::expired);
+  };
+  send({.opens = {page}, .done = later<page_lists>(take)});
+}
+
+// One request at a time. Reading comes first, then a purge, then the drops from the first page, of
+// which the store does not know yet, and then the expired messages.
 void backlog::ask_for_pages() {
   if (waiting_.awaits_pages()) return;
   if (auto pages = waiting_.to_open(std::exchange(to_open_, 0)); !pages.empty()) {
+    for (const uint64_t page : pages) forget_page(page);
     const auto take = [this](page_lists lists, core::tally& t) {
       return take_changes(waiting_.take_opened(std::move(lists)), t, 0);
     };
@@ -206,7 +259,7 @@ void backlog::ask_for_pages() {
     scan->unread = waiting_.reads(read_at_once, left_to(*scan));
     continue_purge(scan);
   }
-  if (!waiting_.has_dropped_from_page()) return;
+  if (!waiting_.has_dropped_from_page()) return sweep_page();
   const uint64_t first = waiting_.page_to_filter(0, 1);
   const auto shorten = [this, first](const page_lists& lists, core::tally& t) {
     return take_changes(waiting_.take_filtered(lists[0], [](size_t) { return true; }), t, first);
@@ -215,10 +268,10 @@ void backlog::ask_for_pages() {
 }
 
 backlog::result backlog::take_changes(const core::long_queue::page_changes& c, core::tally& t,
-                                      uint64_t closes) {
+                                      uint64_t closes, reason why) {
   for (const core::long_queue::range& gone : c.places) note_gone(gone);
   t.session_ended += c.lost;
-  t.refused += c.erased.size();
+  t.*why += c.erased.size();
   names unread = c.dropped_before;
   for (const core::long_queue::name& n : c.erased) {
     if (n.share) node_.share_drops.add(n.share, 1);
@@ -277,6 +330,13 @@ backlog::result backlog::pass_on(std::vector<core::delivery> all, core::tally& t
 
 void backlog::move_share(uint32_t share, backlog& to) {
   note_erased(waiting_.move_share(share, to.waiting_));
+  const auto hand_over = [&](core::long_queue::name n) {
+    if (!core::is_page(n.number)) return;
+    const uint64_t page = core::page_of(n.number);
+    if (auto due = sweep_ms_.extract(page)) to.sweep_ms_.insert(std::move(due));
+    if (to_sweep_.erase(page) > 0) to.to_sweep_.insert(page);
+  };
+  to.waiting_.for_each(hand_over, [](const core::delivery&) {});
 }
 
 // -- messages that nobody gets ------------------------------------------------
@@ -311,6 +371,19 @@ void backlog::sweep(core::sweep_step& step, core::tally& t) {
   for (const core::long_queue::range& place : gone.places) note_gone(place);
   for (core::delivery& d : gone.recent) drop_from_backlog(std::move(d), t, &core::tally::expired);
   drop_unread(gone.names, t, &core::tally::expired);
+  absl::erase_if(sweep_ms_, [&](const auto& due) {
+    if (due.second <= step.now_ms)
+      to_sweep_.insert(due.first);
+    else
+      step.next_ms = std::min(step.next_ms, due.second);
+    return due.second <= step.now_ms;
+  });
+  for (const core::long_queue::name& n : gone.names)
+    if (core::is_page(n.number)) forget_page(core::page_of(n.number));
+  if (to_sweep_.empty()) return;
+  step.kept += core::page_messages_max;
+  step.postpone();  // the answers bring the next times
+  ask_for_pages();
 }
 
 void backlog::keep_only(message_filter f) {
@@ -376,9 +449,11 @@ void backlog::continue_purge(const std::shared_ptr<purge_scan>& scan) {
 backlog::names backlog::write() {
   if (dropped_.empty()) return {};
   store::request r;
-  for (const core::long_queue::name& n : dropped_)
-    if (core::messages_of(n.number) > 0)
-      r.changes.push_back(store::remove_unread(queue_, n.number, n.share));
+  for (const core::long_queue::name& n : dropped_) {
+    if (core::messages_of(n.number) == 0) continue;
+    if (core::is_page(n.number)) forget_page(core::page_of(n.number));
+    r.changes.push_back(store::remove_unread(queue_, n.number, n.share));
+  }
   if (!r.changes.empty()) node_.disk->write(std::move(r));
   if (waiting_.has_dropped_from_page()) ask_for_pages();
   return std::exchange(dropped_, {});

@@ -12,6 +12,9 @@
 //   take(b->read(500, tally));  b->write();
 #pragma once
 
+#include <absl/container/btree_map.h>
+#include <absl/container/btree_set.h>
+
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -55,7 +58,10 @@ class backlog : public std::enable_shared_from_this<backlog> {
   const core::long_queue& waiting() const { return waiting_; }
   core::amount length() const { return {waiting_.size(), waiting_.bytes()}; }
   core::amount expired() const;  // of the first ones
-  uint64_t expires_ms(const core::long_queue::stored& s) const { return s.expires_ms(clock_ms()); }
+  // When sweep() is due for an entry that restore() gets.
+  uint64_t expires_ms(const core::long_queue::stored& s) const {
+    return may_be_sparse(s) ? 0 : s.expires_ms(clock_ms());
+  }
   // The receiver may have got so many of the first messages before the node started.
   size_t maybe_sent() const { return maybe_sent_; }
   void set_maybe_sent(size_t messages) { maybe_sent_ = messages; }
@@ -86,6 +92,7 @@ class backlog : public std::enable_shared_from_this<backlog> {
   // There has to be one. It may drop up to `most` at once.
   void drop_oldest(core::tally& t, reason why, size_t most = 1);
   void drop_expired(core::tally& t);  // of the first ones
+  // Pages of which only a part has expired follow in the background, with answers.
   void sweep(core::sweep_step& step, core::tally& t);
   // Of all that waits now, the receiver gets only the messages for which f returns true.
   void keep_only(message_filter f);
@@ -105,6 +112,9 @@ class backlog : public std::enable_shared_from_this<backlog> {
   };
   struct purge_scan;
 
+  static bool may_be_sparse(const core::long_queue::stored& s) {
+    return core::is_page(s.number) && s.retain;
+  }
   int64_t clock_ms() const { return node_.disk->clock_ms(); }
   result pass_on(std::vector<core::delivery> all, core::tally& t);
   void drop_unread(const names& all, core::tally& t, reason why);
@@ -113,7 +123,11 @@ class backlog : public std::enable_shared_from_this<backlog> {
   void send(store::page_request r, const names& unread = {}) const;
   void page_out(bool is_read);
   void ask_for_pages();
-  result take_changes(const core::long_queue::page_changes& c, core::tally& t, uint64_t closes);
+  result take_changes(const core::long_queue::page_changes& c, core::tally& t, uint64_t closes,
+                      reason why = &core::tally::refused);
+  void watch_page(uint64_t page, std::span<const core::long_queue::stored> entries);
+  void forget_page(uint64_t page);
+  void sweep_page();
   size_t left_to(const purge_scan& scan) const;
   void purge_page(uint64_t page);
   void continue_purge(const std::shared_ptr<purge_scan>& scan);
@@ -132,6 +146,8 @@ class backlog : public std::enable_shared_from_this<backlog> {
   std::vector<filter> filters_;
   std::vector<std::shared_ptr<purge_scan>> page_purges_;  // the first one runs
   size_t to_open_ = 0;                                    // messages that should be readable
+  absl::btree_map<uint64_t, uint64_t> sweep_ms_;  // by page: when some of it will have expired
+  absl::btree_set<uint64_t> to_sweep_;            // pages whose time has come
   names dropped_;                                         // since the last write()
 };
 

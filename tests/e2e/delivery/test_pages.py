@@ -177,6 +177,32 @@ def test_paged_messages_expire(deploy):
 
 
 @deployments(DISK)
+@pytest.mark.parametrize("is_group", [False, True], ids=["session", "restarted_group"])
+def test_expired_messages_leave_pages_that_have_lasting_ones(deploy, is_group):
+    node = deploy.single(SMALL | (DECLARED if is_group else {}))
+    if not is_group:
+        offline(node, "backend", "up/#")
+    send(node, range(8000))
+    await_pages(node, 1)
+    before = metric(node, "store_bytes")
+    publisher, expiry = clean(node, "meter"), {"message_expiry": 3}
+    for n in range(8000, 8020):
+        pids = [publisher.publish("up/x", bytes(1000), 1, props=expiry) for _ in range(99)]
+        pids.append(publisher.publish("up/x", str(n), 1))
+        assert [publisher.expect("puback").pid for _ in pids] == pids
+    if is_group:
+        restart(node, "stop")
+    await_equal(lambda: metric(node, "store_waiting_messages"), 8020)
+    # The newest 500 may still be in the log, which is cleaned up later.
+    wait_until(lambda: metric(node, "store_bytes") < before + 600_000, what="the space")
+    restart(node, "kill9")
+    backend = stored(node, "backend")
+    if is_group:
+        backend.subscribe("$share/pool/up/#", 1)
+    assert take(backend, 8020) == list(range(8020))
+
+
+@deployments(DISK)
 def test_a_cap_drops_exactly_the_oldest_of_a_paged_queue(deploy):
     cap = {"queue_messages_max": 10_000, "queue_full": "drop_oldest"}
     node = deploy.single({"limits": SMALL["limits"] | cap})

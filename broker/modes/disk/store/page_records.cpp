@@ -46,6 +46,7 @@ std::string page_head::encode() const {
   put_number(value, static_cast<uint16_t>(parts.size()));
   for (const uint16_t entries : parts) put_number(value, entries);
   put_string(value, finished);
+  put_number(value, static_cast<uint8_t>(expires_at_once));
   return value;
 }
 
@@ -63,6 +64,7 @@ std::optional<page_head> page_head::decode(std::string_view value) {
   for (auto n = in.number<uint16_t>(); n > 0 && in.whole(); --n)
     h.parts.push_back(in.number<uint16_t>());
   h.finished = in.string();
+  h.expires_at_once = !in.rest().empty() && in.number<uint8_t>() != 0;
   if (!in.whole() || h.waiting > core::page_messages_max) return {};
   return h;
 }

@@ -27,6 +27,7 @@ struct page_head {
   bool is_open = false;
   std::vector<uint16_t> parts = {};  // how many entries each has
   std::string finished = {};         // a bit for each entry; missing ones are 0
+  bool expires_at_once = false;      // all entries have `expires_s`; version 0.9 omits it
 
   bool is_finished(uint32_t place) const {
     return place / 8 < finished.size() && (finished[place / 8] >> place % 8 & 1) != 0;

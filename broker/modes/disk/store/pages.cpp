@@ -35,7 +35,8 @@ bool pages::load(std::string_view key, std::string_view value) {
   stored s{.number = core::page_name(key_number(key), h->waiting),
            .expires_s = h->expires_s,
            .bytes = h->bytes,
-           .qos = h->qos};
+           .qos = h->qos,
+           .retain = !h->expires_at_once || (!h->is_open && !h->finished.empty())};
   s.set_share(h->share);
   loaded_.push_back({h->queue, h->order, std::move(s), h->is_open});
   return true;
@@ -111,6 +112,8 @@ std::vector<pages::stored> pages::open(uint64_t page) {
   open_page& p = open_[key];
   p.head = std::move(*h);
   p.head.is_open = true;
+  p.head.expires_at_once =
+      std::ranges::all_of(all, [&](const stored& s) { return s.expires_s == p.head.expires_s; });
   waiting_ -= std::exchange(p.head.waiting, static_cast<uint32_t>(all.size()));
   waiting_ += all.size();
   in_memory_ += all.size();
@@ -158,7 +161,10 @@ void pages::write_open_pages() {
     const page_head& h = p->second.head;
     p->second.has_changed = false;
     records_[page_head_key(key.second)] = h.encode();
-    if (h.waiting == 0) to_delete_.push_front(key.second);
+    if (h.waiting == 0)
+      to_delete_.push_front(key.second);
+    else if (!h.is_open && !h.finished.empty())
+      to_rewrite_.insert(key.second);
     if (h.waiting == 0 || !h.is_open) forget_open(key);
   }
 }
@@ -254,22 +260,27 @@ bool pages::append(uint64_t queue, const core::long_queue::page_part& part, segm
     stored& s = written.entries[i];
     log.finish(queue, s.number, part.share);
     h.order = std::min(h.order, s.number);
+    h.expires_at_once = h.waiting == 0 || (h.expires_at_once && s.expires_s == h.expires_s);
     h.expires_s = h.waiting++ == 0 ? s.expires_s : core::later_expiry_s(h.expires_s, s.expires_s);
     h.bytes += s.bytes;
     h.qos = std::max(h.qos, static_cast<uint8_t>(s.qos));
     s.number = copies[i].number;
   }
+  add_part(part.page, h, std::move(written), used);
+  waiting_ += copies.size();
+  return true;
+}
+
+void pages::add_part(uint64_t page, page_head& h, page_entries part, used_pieces& used) {
   for (auto& [piece, users] : used) {
     ++users.parts;
     records_[piece_users_key(piece)] = users.encode();
-    written.pieces.push_back(piece);
+    part.pieces.push_back(piece);
   }
-  records_[page_part_key(part.page, h.parts.size())] = written.encode();
-  h.parts.push_back(static_cast<uint16_t>(copies.size()));
+  records_[page_part_key(page, h.parts.size())] = part.encode();
+  h.parts.push_back(static_cast<uint16_t>(part.entries.size()));
   h.is_open = false;
-  records_[page_head_key(part.page)] = h.encode();
-  waiting_ += copies.size();
-  return true;
+  records_[page_head_key(page)] = h.encode();
 }
 
 // Returns how many parts the openings await. Those of a queue keep their order, on which a restart
@@ -330,12 +341,11 @@ void pages::append_some(segments& log, std::vector<change>& out) {
 
 // -- pages go -----------------------------------------------------------------
 
-// A piece whose record a repair has lost stays, since other pages may use it.
-void pages::remove(uint64_t page, std::vector<change>& out) {
-  const auto h = head_of(page);
-  if (!h) return;
+// The page's pieces, with their other users. A piece whose record a repair has lost stays, since
+// other pages may use it.
+pages::used_pieces pages::pieces_without(uint64_t page, const page_head& h) const {
   used_pieces used;
-  for (size_t i = 0; i < h->parts.size(); ++i)
+  for (size_t i = 0; i < h.parts.size(); ++i)
     for (const uint64_t piece : page_entries::decode(record(page_part_key(page, i))).pieces) {
       if (!used.contains(piece)) {
         const piece_users users = piece_users::decode(record(piece_users_key(piece)));
@@ -344,15 +354,86 @@ void pages::remove(uint64_t page, std::vector<change>& out) {
       }
       if (used[piece].parts > 0) --used[piece].parts;
     }
-  if (disk_.has_failed()) return;
+  return used;
+}
 
-  for (const auto& [piece, users] : used) {
+void pages::remove_parts(uint64_t page, const page_head& h, const used_pieces& left,
+                         std::vector<change>& out) {
+  for (const auto& [piece, users] : left) {
     records_[piece_users_key(piece)] = users.encode();
     if (users.parts > 0) continue;
     out.push_back(remove_piece(piece));
     piece_bytes_ -= std::min<uint64_t>(piece_bytes_, users.bytes);
   }
-  for (size_t i = 0; i < h->parts.size(); ++i) records_[page_part_key(page, i)].clear();
+  for (size_t i = 0; i < h.parts.size(); ++i) records_[page_part_key(page, i)].clear();
+}
+
+// Replaces the parts by one without the finished entries. Messages are copied out of a piece only
+// if that saves space even when all its users do the same, so a room still shares its payloads.
+void pages::rewrite(uint64_t page, segments& log, std::vector<change>& out) {
+  auto h = head_of(page);
+  if (!h || h->is_open) return;
+  std::vector<uint32_t> places;
+  page_entries part{.entries = list(page, {.share = h->share, .parts = h->parts}, places)};
+  core::amount gone;
+  size_t waiting = 0;
+  for (size_t i = 0; i < places.size(); ++i) {
+    if (h->is_finished(places[i]))
+      gone += {1, part.entries[i].bytes};
+    else
+      std::swap(part.entries[waiting++], part.entries[i]);
+  }
+  part.entries.resize(waiting);
+  if (waiting != h->waiting || !gone.exceeds(core::amount{waiting, h->bytes} / 8)) return;
+
+  used_pieces left = pieces_without(page, *h), used;
+  std::map<uint64_t, std::vector<stored*>> by_piece;
+  for (stored& s : part.entries)
+    if (const auto next = left.upper_bound(s.number); next != left.begin())
+      by_piece[std::prev(next)->first].push_back(&s);
+  std::vector<stored*> moved;
+  std::vector<stored> originals;
+  used_pieces kept;
+  for (const auto& [piece, entries] : by_piece) {
+    uint64_t needed = 0;
+    for (const stored* s : entries) needed += s->bytes;
+    if (needed * (left[piece].parts + 1) > left[piece].bytes / 4 * 3)
+      kept.insert(left.extract(piece));
+    else
+      moved.insert(moved.end(), entries.begin(), entries.end());
+  }
+  originals.reserve(moved.size());
+  for (const stored* s : moved) originals.push_back(*s);
+  std::vector<copy> copies(moved.size());
+  const uint64_t bytes_before = piece_bytes_;
+  if (!copy_messages(originals, log, copies, used, out)) return;
+
+  room_bytes_ -= std::min(room_bytes_, piece_bytes_ - bytes_before);
+  for (size_t i = 0; i < moved.size(); ++i) moved[i]->number = copies[i].number;
+  remove_parts(page, *h, left, out);
+  h->parts.clear();
+  h->finished.clear();
+  used.merge(kept);
+  add_part(page, *h, std::move(part), used);
+}
+
+// Before this write adds pieces, which could not be read yet.
+void pages::rewrite_some(segments& log, std::vector<change>& out) {
+  constexpr size_t pages_max = 4;
+  for (size_t n = 0; n < pages_max && !to_rewrite_.empty() && room_bytes_ > 0; ++n) {
+    rewrite(*to_rewrite_.begin(), log, out);
+    if (disk_.has_failed()) return;
+    to_rewrite_.erase(to_rewrite_.begin());
+  }
+}
+
+void pages::remove(uint64_t page, std::vector<change>& out) {
+  const auto h = head_of(page);
+  if (!h) return;
+  const used_pieces left = pieces_without(page, *h);
+  if (disk_.has_failed()) return;
+
+  remove_parts(page, *h, left, out);
   records_[page_head_key(page)].clear();
   forget_open({h->queue, page});
   waiting_ -= std::min<uint64_t>(waiting_, h->waiting);
@@ -389,6 +470,7 @@ void pages::write(segments& log, std::vector<change>& out, answers& to_call) {
   if (has_work() || !changed_pages_.empty() || finished_lists_ > 0) {
     const uint64_t bytes_before = piece_bytes_;
     write_open_pages();
+    rewrite_some(log, out);
     cancel_appends(log);
     append_some(log, out);
     open_all(to_call);

@@ -6,7 +6,8 @@
 //
 // A queue opens a page before it reads the messages. The entries are then finished one by one, as
 // those of the log are, and a restart lists them if some may have been sent. Nothing in a closed
-// page has been sent.
+// page has been sent. So when a queue closes a page with many finished entries, the page can be
+// written anew without them, and its messages can get new numbers.
 //
 // All changes are absolute, so a write may be repeated. The keys are in messages_family, behind
 // those of all pieces:
@@ -18,6 +19,7 @@
 #pragma once
 
 #include <absl/container/btree_map.h>
+#include <absl/container/btree_set.h>
 #include <absl/container/flat_hash_map.h>
 
 #include <cstdint>
@@ -74,7 +76,8 @@ class pages {
   // Adds one step of the work. `to_call`: when that has been written.
   void write(segments& log, std::vector<change>& out, answers& to_call);
   bool has_work() const {
-    return (has_unwritten() && room_bytes_ > 0) || !to_open_.empty() || !to_delete_.empty();
+    const bool copies = (has_unwritten() || !to_rewrite_.empty()) && room_bytes_ > 0;
+    return copies || !to_open_.empty() || !to_delete_.empty();
   }
   bool is_stalled() const { return is_stalled_; }  // a read of the last write() has failed
 
@@ -118,10 +121,16 @@ class pages {
               std::vector<change>& out);
   bool copy_messages(const std::vector<stored>& all, segments& log, std::vector<copy>& copies,
                      used_pieces& used, std::vector<change>& out);
+  void add_part(uint64_t page, page_head& h, page_entries part, used_pieces& used);
+  void rewrite(uint64_t page, segments& log, std::vector<change>& out);
+  void rewrite_some(segments& log, std::vector<change>& out);
   size_t put_awaited_first();
   void cancel_appends(segments& log);
   void append_some(segments& log, std::vector<change>& out);
   void open_all(answers& to_call);
+  used_pieces pieces_without(uint64_t page, const page_head& h) const;
+  void remove_parts(uint64_t page, const page_head& h, const used_pieces& left,
+                    std::vector<change>& out);
   void remove(uint64_t page, std::vector<change>& out);
   void remove_some(std::vector<change>& out);
   void write_finished_pages();
@@ -134,6 +143,7 @@ class pages {
   std::deque<std::pair<uint64_t, core::long_queue::page_part>> to_append_;  // with their queues
   absl::flat_hash_map<uint64_t, uint32_t> unwritten_;  // how many of them each page has
   std::vector<opening> to_open_;
+  absl::btree_set<uint64_t> to_rewrite_;  // closed pages with finished entries
   std::deque<uint64_t> to_delete_;
   std::vector<uint64_t> finished_pages_;  // since the last write()
   uint64_t finished_lists_ = 0;           // on the disk

@@ -42,8 +42,8 @@ class paged_world {
     if (what < 74) return reads(queue) ? read(queue, q) : void();
     if (what < 79) return acknowledge(queue, q, random_.below(80));
     if (what < 80) return drop_oldest(queue, q);
-    if (what < 81) return filter_page(queue, q);
-    if (what < 82)
+    if (what < 83) return filter_page(queue, q);
+    if (what < 84)
       return ledger_->set_room_for_pages(random_.one_in(2) ? random_.below(9000) : ~0u);
     if (what < 99) return write();
     if (random_.one_in(3)) return crash();
@@ -73,7 +73,7 @@ class paged_world {
           << "a record of pages stays";
   }
 
-  size_t pages_after_crashes = 0, paged_in_flight_after_crashes = 0;
+  size_t pages_after_crashes = 0, paged_in_flight_after_crashes = 0, rewritten_pages = 0;
 
  private:
   using fake_store = fakes::fake_store;
@@ -128,7 +128,16 @@ class paged_world {
     return ledger_->start({.keeps_exchanges = true, .inflight_max = random_.one_in(2) ? 0u : 200u});
   }
 
+  // Nothing else makes a page forget its finished entries.
+  bool rewrites_page(const change& c) const {
+    if (c.in != messages_family || !c.key.starts_with(page_heads_prefix)) return false;
+    const auto before = page_head::decode(fake_store::record(disk_, c.key));
+    const auto after = page_head::decode(c.value);
+    return before && after && after->waiting < before->waiting && after->finished.empty();
+  }
+
   void put(const ledger::batch& b) {
+    for (const change& c : b.changes) rewritten_pages += rewrites_page(c);
     fake_store::put(std::vector(b.changes), disk_);
     unsynced_.emplace_back(batches_, b.changes);
   }
@@ -432,7 +441,7 @@ class paged_world {
 // DUNLIN_SEED=N runs N to N + 19.
 TEST(Pages, LoseAndRepeatNothingWhateverHappensToAWrite) {
   const uint64_t first = fakes::seeded_random().seed();
-  size_t pages = 0, in_flight = 0;
+  size_t pages = 0, in_flight = 0, rewritten = 0;
   for (uint64_t seed = first; seed < first + 20 && !HasFailure(); ++seed) {
     SCOPED_TRACE("DUNLIN_SEED=" + std::to_string(seed));
     paged_world w(seed);
@@ -440,9 +449,11 @@ TEST(Pages, LoseAndRepeatNothingWhateverHappensToAWrite) {
     if (!HasFailure()) w.drain();
     pages += w.pages_after_crashes;
     in_flight += w.paged_in_flight_after_crashes;
+    rewritten += w.rewritten_pages;
   }
   EXPECT_GT(pages, 100u);
   EXPECT_GT(in_flight, 100u);
+  EXPECT_GT(rewritten, 20u);
 }
 
 // One queue whose entries are all on their way into pages.
@@ -516,6 +527,54 @@ TEST_F(PagedQueue, WithoutRoomCopiesOnlyWhatAnOpeningAwaits) {
   EXPECT_EQ(ledger_->pages().waiting(), 30u);
   finish_pages();
   EXPECT_TRUE(start().at(0).waiting.empty());
+}
+
+TEST_F(PagedQueue, ASparsePageIsWrittenAnewWhenThereIsRoom) {
+  fill(1, 500);
+  const auto entries = open(pages_).at(0);
+  for (size_t i = 0; i < entries.size(); ++i)
+    if (i % 50 != 0) ledger_->take({.changes = {remove_unread(queue_, entries[i].number, 0)}});
+  send({.closes = pages_[0]});
+  ledger_->set_room_for_pages(0);
+  write();
+  EXPECT_GT(ledger_->pages().bytes(), 500 * 100u);
+  EXPECT_FALSE(ledger_->has_work());
+  ledger_->set_room_for_pages(1);
+  write();
+  start();
+  EXPECT_EQ(ledger_->pages().bytes(), 10 * (100 + segments::receiver_bytes));
+  const auto left = open(pages_).at(0);
+  EXPECT_EQ(left.size(), 10u);
+  for (const auto& s : left) EXPECT_TRUE(fakes::fake_store::read(disk_, {s.number}, 0).at(0));
+}
+
+TEST_F(PagedQueue, RewrittenPagesOfARoomStillShareTheirMessages) {
+  constexpr size_t members = 10, count = 100;
+  fill(0, 1);
+  request r;
+  core::long_queue::page_part part;
+  for (size_t i = 0; i < count; ++i) {
+    messages_.push_back(mqtt::message::make({.topic = "t", .payload = "x", .qos = 1}));
+    for (uint32_t share = 0; share < members; ++share)
+      r.add.push_back(
+          {queue_, {.msg = messages_.back(), .qos = 1, .stored = true, .share = share}});
+  }
+  ledger_->take(std::move(r));
+  write();
+  for (const auto& m : messages_)
+    part.entries.push_back({.number = m->number(), .bytes = 100, .qos = 1});
+  for (; part.share < members; ++part.share) {
+    part.page = pages_.emplace_back(ledger_->new_queue());
+    send({.appends = {part}});
+  }
+  for (uint32_t share = 0; share < members; ++share) {
+    const auto entries = open({pages_[share]}).at(0);
+    for (size_t i = 0; i < count; i += 2)
+      ledger_->take({.changes = {remove_unread(queue_, entries.at(i).number, share)}});
+    send({.closes = pages_[share]});
+    write();
+  }
+  EXPECT_EQ(ledger_->pages().bytes(), count * 100 + members * count / 2 * segments::receiver_bytes);
 }
 
 TEST_F(PagedQueue, ALatePageOfOldMessagesThatWereSetAsideMovesNoOtherPage) {
