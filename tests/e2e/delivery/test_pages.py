@@ -144,11 +144,14 @@ def test_a_room_takes_no_memory_and_stores_each_payload_once(deploy, members, co
 
 
 @deployments(DISK)
-def test_the_space_of_a_discarded_queue_returns(deploy):
-    node = deploy.single(SMALL)
+@pytest.mark.parametrize("count", [MESSAGES, 100], ids=["pages", "log"])
+def test_the_space_of_a_discarded_queue_returns(deploy, count):
+    node = deploy.single(SMALL if count == MESSAGES else {})
     offline(node, "backend", "up/#")
-    burst(clean(node, "fleet"), (("up/x", os.urandom(1000)) for _ in range(MESSAGES)))
-    await_pages(node)
+    size = 1000 * MESSAGES // count
+    burst(clean(node, "fleet"), (("up/x", os.urandom(size)) for _ in range(count)))
+    if count == MESSAGES:
+        await_pages(node)
     restart(node, "stop")
 
     def used():
