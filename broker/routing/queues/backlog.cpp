@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/completion_guard.hpp"
+#include "base/kept_bytes.hpp"
 #include "broker/core/sweep_step.hpp"
 #include "broker/routing/store/records.hpp"
 
@@ -295,8 +297,20 @@ backlog::result backlog::read(size_t most, core::tally& t) {
     r.can_read = true;
     return r;
   };
-  if (auto numbers = waiting_.to_read(most); !numbers.empty())
-    node_.disk->read(std::move(numbers), later<found_messages>(take));
+  if (auto numbers = waiting_.to_read(most); !numbers.empty()) {
+    // A whole fleet may ask before the first answer. So the messages, and their copies in the
+    // output, count as memory from now on.
+    constexpr uint64_t read_bytes = 1 << 20;
+    const uint64_t average = waiting_.bytes() / waiting_.size();
+    const size_t bytes = 2 * std::min(numbers.size() * average, read_bytes + average);
+    kept_bytes::add(bytes);
+    node_.guard.kept.note_input(bytes);
+    const completion_guard reserved([bytes] { kept_bytes::remove(bytes); });
+    const auto take_reserved = [take, reserved](found_messages found, core::tally& ended) {
+      return take(std::move(found), ended);
+    };
+    node_.disk->read(std::move(numbers), later<found_messages>(take_reserved));
+  }
   if (waiting_.has_had_pages()) {
     // Several reads ahead, because a page's entries come with the store's next write.
     constexpr size_t reads_ahead = 8, read_max = 2048;
@@ -305,6 +319,11 @@ backlog::result backlog::read(size_t most, core::tally& t) {
     ask_for_pages();
   }
   return pass_on(waiting_.take_recent(most), t);
+}
+
+void backlog::wake_owner() {
+  const auto alive = shared_from_this();
+  owner_([](core::tally&) { return result{.can_read = true}; });
 }
 
 backlog::result backlog::pass_on(std::vector<core::delivery> all, core::tally& t) {

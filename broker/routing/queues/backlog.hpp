@@ -85,6 +85,8 @@ class backlog : public std::enable_shared_from_this<backlog> {
   // -- messages go --
   // The first messages. Those that are on the disk alone come with an answer.
   result read(size_t most, core::tally& t);
+  // Gives the owner an answer that lets it read.
+  void wake_owner();
   // Moves the messages of a shared subscription. They stay in the store.
   void move_share(uint32_t share, backlog& to);
 

@@ -25,8 +25,25 @@ store::node_store::queues* queues_of(session_base& s) {
   return s.status().is_stored() ? session_backlogs(s.node(), s.home()) : nullptr;
 }
 
+// About how many messages the client has acknowledged in the last quarter of a second.
+class recent_acks {
+ public:
+  size_t update(uint64_t acked, uint64_t now_ms) {
+    constexpr double span_ms = 250;
+    count_ *= span_ms / (span_ms + static_cast<double>(now_ms - std::exchange(at_ms_, now_ms)));
+    count_ += static_cast<double>(acked - std::min(acked, std::exchange(acked_, acked)));
+    return static_cast<size_t>(count_);
+  }
+
+ private:
+  uint64_t acked_ = UINT64_MAX, at_ms_ = 0;
+  double count_ = 0;
+};
+
 struct session_backlog : backlog {
   using backlog::backlog;
+  recent_acks acks;
+  net::member_timer<&backlog::wake_owner> lacks_memory{*this};
   std::vector<std::function<void()>> when_empty;
   std::vector<std::shared_ptr<backlog>> returned;  // they precede it, the last one first
 };
@@ -94,6 +111,20 @@ bool has_queued(session_base& s, size_t messages) {
     return core::is_loan(d.share) || --messages > 0;
   });
   return messages == 0;
+}
+
+// How many more messages the session may read from the disk. All sessions may use the first half of
+// the message memory. Then each may hold its part of the rest, or what its client takes soon.
+size_t room_in_memory(session_base& s, const core::amount& waiting, size_t taken_soon) {
+  const guard::kept_memory& kept = s.node().guard.kept;
+  const core::outgoing& o = s.state().to_client;
+  const uint64_t size = std::max<uint64_t>(waiting.bytes / waiting.messages, 1);
+  const uint64_t half = kept.max_bytes() / 2, spare = (half - std::min(half, kept.bytes())) / 4;
+  const uint64_t part = kept.queue_max(false) / (queues_of(s)->size() * s.node().registries.size());
+  const size_t may_hold = std::max<size_t>(part / size, taken_soon) + 1;
+  // A worker may hold loans all the time, and may not acknowledge before it has a whole batch.
+  const size_t held = s.state().shares() ? 0 : o.in_flight() + o.queued_messages();
+  return std::max<size_t>(spare / size, may_hold - std::min(may_hold, held));
 }
 
 }  // namespace
@@ -324,17 +355,39 @@ void disk_queue::let_go() {
 
 // -- messages for the client --------------------------------------------------
 
+// Reads begin small, and grow with what the client holds and acknowledges.
+size_t disk_queue::messages_to_read() {
+  constexpr size_t first_read = 32;
+  constexpr uint64_t retry_ms = 1000;
+  auto& own = static_cast<session_backlog&>(*rest_);
+  const core::outgoing& o = session_.state().to_client;
+  const size_t window = std::max<size_t>(o.client().window, 1);
+  const uint64_t now_ms = session_.home().now_ms();
+  queue_watch* watch = deliveries_.watch();
+  const size_t read_max = !watch || session_.node().guard.kept.is_short()
+                              ? front_messages
+                              : std::max<size_t>(front_messages, watch->pace().ahead());
+  const size_t soon = std::min<size_t>(own.acks.update(o.first_sequence(), now_ms),
+                                       core::client_pace::ahead_messages_max);
+  const size_t most =
+      std::min(read_max, std::min(window, std::max(first_read, o.in_flight())) + soon);
+  // What may have been sent before a crash is in flight at once, even beyond the window.
+  const size_t enough = (most + 1) / 2;
+  if (o.in_flight() >= window + enough || has_queued(session_, enough)) return 0;
+  if (front().waiting().oldest().number == 0) return most;  // they are in memory
+  const size_t room = room_in_memory(session_, front().length(), soon);
+  if (room == 0 && !own.lacks_memory.armed())
+    session_.home().timers().set(own.lacks_memory, now_ms + retry_ms);
+  return std::min(most, room);
+}
+
 void disk_queue::refill() {
   if (!rest_) return;
-  queue_watch* watch = deliveries_.watch();
-  const size_t page = !watch || session_.node().guard.kept.is_short()
-                          ? front_messages
-                          : std::max<size_t>(front_messages, watch->pace().ahead());
-  const bool takes_all = !when_empty(rest_).empty();
-  if (!takes_all && has_queued(session_, page / 2)) return;
+  const size_t most = when_empty(rest_).empty() ? messages_to_read() : ~size_t{0};
+  if (most == 0) return;
   const size_t parts = returned(rest_).size();
   core::tally t;
-  give(front().read(takes_all ? ~size_t{0} : page, t), t);
+  give(front().read(most, t), t);
   end_if_empty();
   if (rest_ && returned(rest_).size() < parts) refill();
 }

@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 from kit import wire
-from kit.bursts import burst
+from kit.bursts import burst, windowed
 from kit.deployment import DISK, POSTGRESQL, deployments
 from kit.node import Dunlin, await_equal, wait_until
 from kit.operator import dunlin, reload, rewrite
@@ -141,6 +141,30 @@ def test_a_room_takes_no_memory_and_stores_each_payload_once(deploy, members, co
     clean(node, "member0").disconnect()
     for name in "member1", f"member{members - 1}":
         assert take(stored(node, name), count) == list(range(count))
+
+
+@deployments(DISK)
+@pytest.mark.parametrize("window", [2, 65_535])
+def test_a_returning_fleet_stays_within_the_message_memory(deploy, window):
+    budget, count = 16 << 20, 100
+    node = deploy.single({"limits": {"kept_memory_bytes": budget}})
+    names = [f"device{n}" for n in range(60)]
+    for name in [*names, "backend"]:
+        offline(node, name, "all")
+    send(node, range(count), "all", 10_000)
+    restart(node, "kill9")
+    fleet = [windowed(node, name, window) for name in names]
+    assert {int(device.recv().payload) for device in fleet} == {0}
+    assert take(stored(node, "backend"), count) == list(range(count))
+    wait_until(lambda: metric(node, "kept_memory_bytes") > 1 << 20, what="a measurement")
+    assert metric(node, "kept_memory_bytes") < budget
+    assert clean(node, "other").publish_acked("state", "x", retain=True) < 0x80
+
+    for name in names[:-1]:
+        clean(node, name).disconnect()
+    # With the memory of the others, the last one fills its window without acknowledging.
+    rest = range(1, min(window, count))
+    assert [int(fleet[-1].recv().payload) for _ in rest] == list(rest)
 
 
 @deployments(DISK)

@@ -169,10 +169,15 @@ void pages::write_open_pages() {
   }
 }
 
-void pages::open_all(answers& to_call) {
+// In steps, because all that is published meanwhile waits.
+void pages::open_some(answers& to_call) {
+  constexpr size_t pages_max = 64;
+  size_t opened = 0;
   const auto is_unwritten = [this](uint64_t page) { return unwritten_.contains(page); };
   std::erase_if(to_open_, [&](const opening& o) {
-    if (disk_.has_failed() || std::ranges::any_of(o.pages, is_unwritten)) return false;
+    if (opened >= pages_max || disk_.has_failed() || std::ranges::any_of(o.pages, is_unwritten))
+      return false;
+    opened += o.pages.size();
     const auto lists = std::make_shared<page_request::lists>();
     for (const uint64_t page : o.pages) lists->push_back(o.only_looks ? entries(page) : open(page));
     if (disk_.has_failed()) return false;
@@ -473,7 +478,7 @@ void pages::write(segments& log, std::vector<change>& out, answers& to_call) {
     rewrite_some(log, out);
     cancel_appends(log);
     append_some(log, out);
-    open_all(to_call);
+    open_some(to_call);
     write_open_pages();
     remove_some(out);
     write_finished_pages();

@@ -127,7 +127,7 @@ class pages {
   size_t put_awaited_first();
   void cancel_appends(segments& log);
   void append_some(segments& log, std::vector<change>& out);
-  void open_all(answers& to_call);
+  void open_some(answers& to_call);
   used_pieces pieces_without(uint64_t page, const page_head& h) const;
   void remove_parts(uint64_t page, const page_head& h, const used_pieces& left,
                     std::vector<change>& out);
