@@ -227,6 +227,8 @@ absl::Status disk_spool::impl::load_backlog(rule_log& log, spool_state& state) {
     state.next_message = last.entry.first_message + last.entry.count;
     state.messages = state.next_message - first.entry.first_message;
     log.bytes_total = last.bytes_before + last.records.size();
+    log.next = state.next_sequence;
+    log.empty_at = first.bytes_before;
     state.bytes = log.bytes_total - first.bytes_before;
     state.oldest_ms = first.entry.stored_ms;
   }
@@ -380,6 +382,7 @@ void disk_spool::impl::put(append_op& op, rocksdb::WriteBatch& batch) {
   batch.Put(db.family(entries_family), rocksdb::SliceParts(&key_part, 1),
             rocksdb::SliceParts(value_parts, 2));
   op.log->bytes_total += op.entry.records->size();
+  op.log->next = op.entry.sequence + 1;
 }
 
 void disk_spool::impl::erase(remove_op& op, rocksdb::WriteBatch& batch) {
@@ -395,8 +398,13 @@ void disk_spool::impl::erase(remove_op& op, rocksdb::WriteBatch& batch) {
   batch.Put(db.family(meta_family), "low/" + log.rule, mark);
 }
 
-// Whole files of removed entries go at once, without a compaction.
+// Whole files of removed entries go at once, without a compaction. The rest of a backlog goes when
+// its deletions are in a table.
 void disk_spool::impl::reclaim(rule_log& log) {
+  constexpr uint64_t backlog_bytes_min = 16 << 20;
+  if (log.low >= log.next &&
+      log.bytes_total >= std::exchange(log.empty_at, log.bytes_total) + backlog_bytes_min)
+    db.begin_flush();
   if (log.low - log.reclaimed < reclaim_entries) return;
   auto first = spool_key(log.rule, log.reclaimed), last = spool_key(log.rule, log.low);
   rocksdb::Slice begin{first}, end{last};

@@ -19,6 +19,8 @@ struct rule_log {
   uint64_t bytes_total = 0;  // of all entries ever appended
   uint64_t low = 0;          // entries below are removed
   uint64_t reclaimed = 0;    // ... and their files looked for, up to here
+  uint64_t next = 0;         // behind the last entry
+  uint64_t empty_at = 0;     // bytes_total when it was last empty
   std::unique_ptr<dead_letters> dead;
   // The sources of this start. They are written with the first entry, so a full disk can start.
   std::vector<property> unwritten_meta;

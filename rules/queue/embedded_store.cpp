@@ -193,7 +193,7 @@ void embedded_store::drop_before(const std::string& topic, topic_state& t, uint6
   batch_.DeleteRange(db_.family(messages_family), message_key(topic, t.first),
                      message_key(topic, before));
   batch_.Put(db_.family(groups_family), group_key(topic, ""), number(before));
-  t.first = before;
+  const uint64_t first = std::exchange(t.first, before), bytes = t.bytes;
   t.deleted = false;
   if (before == t.next) {
     t.bytes = 0;
@@ -202,6 +202,13 @@ void embedded_store::drop_before(const std::string& topic, topic_state& t, uint6
     auto left = iterate(message_key(topic, before), message_key(topic, t.next));
     if (left.it->Valid())
       t.bytes = t.bytes_total - decode_head(left.it->value().ToStringView()).bytes_before;
+  }
+  // RocksDB compacts a table with many single deletions at once, but none with only a range.
+  constexpr uint64_t freed_bytes_min = 16 << 20, single_deletions = 256;
+  if (bytes >= 2 * t.bytes + freed_bytes_min) {
+    for (uint64_t n = first; n < std::min(before, first + single_deletions); ++n)
+      batch_.Delete(db_.family(messages_family), message_key(topic, n));
+    frees_much_ = true;
   }
   for (auto& [name, g] : t.groups) {
     if (g.low >= before) continue;
@@ -497,6 +504,7 @@ absl::Status embedded_store::commit(bool durable) {
   if (auto s = db_.recover(); !s.ok()) return s;
   auto s = db_.write(batch_, durable);
   if (s.ok()) batch_.Clear();
+  if (s.ok() && std::exchange(frees_much_, false)) db_.begin_flush();
   return s;
 }
 

@@ -3,6 +3,12 @@ load("//tools/bazel:cc.bzl", "dunlin_library", "dunlin_test")
 package(default_visibility = ["//tests:__subpackages__"])
 
 dunlin_library(
+    name = "disk_use",
+    testonly = True,
+    hdrs = ["disk_use.hpp"],
+)
+
+dunlin_library(
     name = "faulty_env",
     testonly = True,
     hdrs = ["faulty_env.hpp"],
@@ -23,6 +29,7 @@ dunlin_test(
         exclude = ["condition_*"],
     ),
     deps = [
+        ":disk_use",
         ":faulty_env",
         ":temp_dir",
         "//proto:envelope",

@@ -8,6 +8,7 @@
 #include <future>
 #include <random>
 
+#include "tests/unit/rules/disk_use.hpp"
 #include "tests/unit/rules/faulty_env.hpp"
 #include "tests/unit/rules/temp_dir.hpp"
 #include "tests/unit/storage/damage.hpp"
@@ -54,6 +55,20 @@ std::string newest_log(const std::string& dir) {
     if (f.path().extension() == ".log" && f.path().string() > newest) newest = f.path().string();
   }
   return newest;
+}
+
+TEST(Spool, ADrainedBacklogOfLargeEntriesGivesItsDiskSpaceBack) {
+  temp_dir dir;
+  auto s = open_at(dir / "s");
+  ASSERT_TRUE(s->attach("a").ok());
+  for (uint64_t n = 0; n < 20; ++n)
+    ASSERT_TRUE(append(*s, "a", n, incompressible(1 << 20)).get().ok());
+  s.reset();
+  s = open_at(dir / "s");
+  ASSERT_TRUE(s->attach("a").ok());
+  ASSERT_GT(bytes_in(dir.path()), 20u << 20);
+  s->remove("a", 20, 200);
+  EXPECT_TRUE(shrinks_below(dir.path(), 1 << 20));
 }
 
 TEST(Spool, EntriesComeBackInOrderAndRulesDoNotMix) {

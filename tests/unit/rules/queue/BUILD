@@ -8,6 +8,7 @@ dunlin_test(
     srcs = glob(["*_test.cpp"]),
     deps = [
         "//rules/queue",
+        "//tests/unit/rules:disk_use",
         "//tests/unit/rules:temp_dir",
         "//tests/unit/storage:damage",
     ],

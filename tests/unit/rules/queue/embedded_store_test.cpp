@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include "tests/unit/rules/disk_use.hpp"
 #include "tests/unit/rules/temp_dir.hpp"
 
 namespace dunlin::rules {
@@ -255,6 +256,15 @@ TEST_F(EmbeddedStoreTest, NumbersOfRemovedMessagesAreNotUsedAgain) {
   ASSERT_EQ(all.size(), 1u);
   EXPECT_EQ(all[0].body, "2");
   EXPECT_TRUE(all[0].receipt.starts_with("1-")) << all[0].receipt;
+}
+
+TEST_F(EmbeddedStoreTest, APurgedTopicGivesItsDiskSpaceBack) {
+  for (int i = 0; i < 20; ++i) send(incompressible(1 << 20));
+  open();
+  ASSERT_GT(bytes_in(dir_.path()), 20u << 20);
+  EXPECT_EQ(store_->purge("t", false), 20u);
+  commit();
+  EXPECT_TRUE(shrinks_below(dir_.path(), 1 << 20));
 }
 
 TEST_F(EmbeddedStoreTest, PeekCountsFromTheOldestMessageAndChangesNothing) {
