@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 from kit import wire
-from kit.bursts import burst
+from kit.bursts import burst, windowed
 from kit.deployment import DISK, POSTGRESQL, deployments
 from kit.node import Dunlin, await_equal, wait_until
 from kit.operator import dunlin, reload, rewrite
@@ -144,11 +144,38 @@ def test_a_room_takes_no_memory_and_stores_each_payload_once(deploy, members, co
 
 
 @deployments(DISK)
-def test_the_space_of_a_discarded_queue_returns(deploy):
-    node = deploy.single(SMALL)
+@pytest.mark.parametrize("window", [2, 65_535])
+def test_a_returning_fleet_stays_within_the_message_memory(deploy, window):
+    budget, count = 16 << 20, 100
+    node = deploy.single({"limits": {"kept_memory_bytes": budget}})
+    names = [f"device{n}" for n in range(60)]
+    for name in [*names, "backend"]:
+        offline(node, name, "all")
+    send(node, range(count), "all", 10_000)
+    restart(node, "kill9")
+    fleet = [windowed(node, name, window) for name in names]
+    assert {int(device.recv().payload) for device in fleet} == {0}
+    assert take(stored(node, "backend"), count) == list(range(count))
+    wait_until(lambda: metric(node, "kept_memory_bytes") > 1 << 20, what="a measurement")
+    assert metric(node, "kept_memory_bytes") < budget
+    assert clean(node, "other").publish_acked("state", "x", retain=True) < 0x80
+
+    for name in names[:-1]:
+        clean(node, name).disconnect()
+    # With the memory of the others, the last one fills its window without acknowledging.
+    rest = range(1, min(window, count))
+    assert [int(fleet[-1].recv().payload) for _ in rest] == list(rest)
+
+
+@deployments(DISK)
+@pytest.mark.parametrize("count", [MESSAGES, 100], ids=["pages", "log"])
+def test_the_space_of_a_discarded_queue_returns(deploy, count):
+    node = deploy.single(SMALL if count == MESSAGES else {})
     offline(node, "backend", "up/#")
-    burst(clean(node, "fleet"), (("up/x", os.urandom(1000)) for _ in range(MESSAGES)))
-    await_pages(node)
+    size = 1000 * MESSAGES // count
+    burst(clean(node, "fleet"), (("up/x", os.urandom(size)) for _ in range(count)))
+    if count == MESSAGES:
+        await_pages(node)
     restart(node, "stop")
 
     def used():
@@ -174,6 +201,32 @@ def test_paged_messages_expire(deploy):
     # The pages at both ends also have messages that stay.
     wait_until(lambda: metric(node, "store_waiting_messages") <= MESSAGES + 1000, what="expiry")
     assert take(stored(node, "backend"), MESSAGES) == list(range(MESSAGES))
+
+
+@deployments(DISK)
+@pytest.mark.parametrize("is_group", [False, True], ids=["session", "restarted_group"])
+def test_expired_messages_leave_pages_that_have_lasting_ones(deploy, is_group):
+    node = deploy.single(SMALL | (DECLARED if is_group else {}))
+    if not is_group:
+        offline(node, "backend", "up/#")
+    send(node, range(8000))
+    await_pages(node, 1)
+    before = metric(node, "store_bytes")
+    publisher, expiry = clean(node, "meter"), {"message_expiry": 3}
+    for n in range(8000, 8020):
+        pids = [publisher.publish("up/x", bytes(1000), 1, props=expiry) for _ in range(99)]
+        pids.append(publisher.publish("up/x", str(n), 1))
+        assert [publisher.expect("puback").pid for _ in pids] == pids
+    if is_group:
+        restart(node, "stop")
+    await_equal(lambda: metric(node, "store_waiting_messages"), 8020)
+    # The newest 500 may still be in the log, which is cleaned up later.
+    wait_until(lambda: metric(node, "store_bytes") < before + 600_000, what="the space")
+    restart(node, "kill9")
+    backend = stored(node, "backend")
+    if is_group:
+        backend.subscribe("$share/pool/up/#", 1)
+    assert take(backend, 8020) == list(range(8020))
 
 
 @deployments(DISK)
