@@ -49,6 +49,24 @@ def slow_down(database, event, table, seconds, when="true"):
           FOR EACH ROW WHEN ({when}) EXECUTE FUNCTION public.slow('{seconds}')""")
 
 
+def count_calls(database, functions, statement=""):
+    """Returns a function that tells how often these SQL functions have begun since now.
+
+    Only calls within a statement that matches the regular expression count.
+    """
+    counter = "public.calls_of_" + "_".join(functions)
+    database.sql(f"""
+        CREATE SEQUENCE {counter}; GRANT ALL ON {counter} TO PUBLIC; SELECT nextval('{counter}');
+        DO $do$ DECLARE f oid; BEGIN
+          FOREACH f IN ARRAY ARRAY(
+              SELECT oid FROM pg_proc WHERE proname = ANY('{{{",".join(functions)}}}')) LOOP
+            EXECUTE regexp_replace(pg_get_functiondef(f), '^BEGIN$', $new$BEGIN
+              PERFORM nextval('{counter}') WHERE current_query() ~ '{statement}';$new$, 'n');
+          END LOOP;
+        END $do$""")
+    return lambda: int(database.sql(f"SELECT last_value - 1 FROM {counter}"))
+
+
 def dropped(node):
     return node.api.metrics().get(("dunlin_messages_dropped_total", (("reason", "queue_full"),)), 0)
 
