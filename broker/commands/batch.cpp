@@ -63,7 +63,34 @@ void service::add_to_batch(operation o, client_work& to) {
   to.operations.push_back(std::move(o));
 }
 
+// The clients that only begin an attempt, with the record as it was offered. Every such attempt
+// changes the record, so the commit finds out whether it is outdated. The repetition then loads it.
+std::vector<client_state> service::recall_offers(const std::vector<client_work>& batch) {
+  std::vector<client_state> clients;
+  for (const client_work& w : batch) {
+    const auto* attempt = std::get_if<begin_attempt>(&w.operations.front().what);
+    if (!attempt) continue;
+    const auto offered = offered_.extract(w.wanted.client_id);
+    if (!offered || offered.mapped().number() != attempt->number || w.operations.size() > 1)
+      continue;
+    const Record& r = offered.mapped();
+    clients.push_back(
+        {.client_id = r.client_id(), .entries = {{r, r, version_of(r.SerializeAsString())}}});
+  }
+  return clients;
+}
+
 void service::execute(std::vector<client_work> batch) {
+  // For so long, the store's time is derived from that of the last load.
+  constexpr std::chrono::milliseconds load_age_max{200};
+  const clock::time_point began = clock::now();
+  if (auto clients = recall_offers(batch);
+      clients.size() == batch.size() && began < last_load_.began + load_age_max) {
+    const auto age = std::chrono::floor<std::chrono::milliseconds>(began - last_load_.ended);
+    return apply(std::move(batch),
+                 {.now_ms = last_load_.now_ms + age.count(), .clients = std::move(clients)},
+                 last_load_.began + age, /*confirmed=*/false);
+  }
   std::vector<selection> wanted;
   wanted.reserve(batch.size());
   bool confirmed = !store_->is_shared();
@@ -72,7 +99,6 @@ void service::execute(std::vector<client_work> batch) {
     if (w.wanted.open) keys_.narrow(wanted.back(), w.keys);
     confirmed |= std::ranges::any_of(w.operations, &operation::needs_confirmed_load);
   }
-  const clock::time_point began = clock::now();
   auto loaded = store_->load(wanted, confirmed);
   if (!loaded.ok()) return fail(std::move(batch), loaded.status());
   // After an outage, deadlines that count from `began` would be early by its length.
@@ -81,23 +107,27 @@ void service::execute(std::vector<client_work> batch) {
     return;
   }
   load_was_slow_ = false;
+  last_load_ = {began, clock::now(), loaded->now_ms};
+  apply(std::move(batch), *std::move(loaded), began, confirmed);
+}
 
+void service::apply(std::vector<client_work> batch, snapshot from, clock::time_point loaded_at,
+                    bool confirmed) {
   batch_output out{host_.receipt_rules()};
   const auto settings = host_.settings();
-  const context x{
-      loaded->now_ms,
-      *settings,
-      out.rules,
-      !loaded->has_room || std::cmp_greater_equal(loaded->total.bytes, settings->bytes_max()),
-      host_.limits()->receiver_stall_ms(),
-      std::cmp_greater_equal(loaded->total.bytes, settings->bytes_max() / 2)};
+  const context x{from.now_ms,
+                  *settings,
+                  out.rules,
+                  !from.has_room || std::cmp_greater_equal(from.total.bytes, settings->bytes_max()),
+                  host_.limits()->receiver_stall_ms(),
+                  std::cmp_greater_equal(from.total.bytes, settings->bytes_max() / 2)};
   for (size_t i = 0; i < batch.size(); ++i)
-    perform_all(batch[i], loaded->clients[i], *loaded, x, began);
+    perform_all(batch[i], from.clients[i], from, x, loaded_at);
   prune_caches(x.now_ms);
 
   absl::StatusOr<std::set<size_t>> outdated = std::set<size_t>();
-  if (std::ranges::any_of(loaded->clients, &client_state::has_changes))
-    outdated = store_->commit(loaded->clients);
+  if (std::ranges::any_of(from.clients, &client_state::has_changes))
+    outdated = store_->commit(from.clients);
   if (!outdated.ok()) return fail(std::move(batch), outdated.status());
 
   for (size_t i = 0; i < batch.size(); ++i) {
@@ -105,9 +135,9 @@ void service::execute(std::vector<client_work> batch) {
       run_first(std::move(batch[i].operations));
       continue;
     }
-    announce(loaded->clients[i], out);
-    offer_next(loaded->clients[i], batch[i], out);
-    respond(loaded->clients[i], batch[i], confirmed);
+    announce(from.clients[i], out);
+    offer_next(from.clients[i], batch[i], out);
+    respond(from.clients[i], batch[i], confirmed);
   }
   send(std::move(out));
 }
@@ -202,6 +232,9 @@ void service::offer_next(const client_state& c, const client_work& w, batch_outp
   auto o = std::make_shared<offer>(offer{first->record, {}});
   if (!o->content.ParseFromString(*first->content))
     return report(absl::InternalError("the content of a command is damaged; it will expire"));
+  constexpr size_t offers_max = 4096;  // not every offer leads to an attempt
+  if (offered_.size() >= offers_max) offered_.clear();
+  if (store_->is_shared()) offered_[c.client_id] = first->record;
   host_.offer_to_session(std::move(o));
 }
 

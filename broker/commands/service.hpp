@@ -1,6 +1,7 @@
 // A node's commands: one thread that runs operations in batches. For each batch it loads the
 // records, performs the transitions, commits, and only then responds, offers commands to sessions
 // and sends receipts. A client's operations keep their order. Any thread may call it.
+// With a shared store, a batch that only begins attempts at offered commands needs no load.
 //
 //   service s(std::move(store), host);
 //   s.start();
@@ -101,6 +102,9 @@ class service {
   // -- batch.cpp --
   static void add_to_batch(operation o, client_work& to);
   void execute(std::vector<client_work> batch);
+  void apply(std::vector<client_work> batch, snapshot from, clock::time_point loaded_at,
+             bool confirmed);
+  std::vector<client_state> recall_offers(const std::vector<client_work>& batch);
   void perform_all(client_work& w, client_state& c, const snapshot& from, const context& x,
                    clock::time_point loaded_at);
   void fail(std::vector<client_work> batch, const absl::Status& why);
@@ -131,6 +135,11 @@ class service {
   std::map<std::string, full_queue> full_queues_;                          // by client
   int64_t prune_at_ms_ = 0;                                                // by the store's clock
   key_cache keys_;
+  std::map<std::string, Record> offered_;  // by client; only with a shared store
+  struct load_time {
+    clock::time_point began = {}, ended = {};
+    int64_t now_ms = 0;  // by the store's clock, between the two
+  } last_load_;
   clock::time_point sweep_at_, poll_at_, reread_at_, resume_at_, log_at_;
   bool load_was_slow_ = false;
   std::thread thread_;

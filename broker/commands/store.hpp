@@ -8,6 +8,7 @@
 
 #include <set>
 
+#include "base/stable_hash.hpp"
 #include "broker/commands/transitions.hpp"
 
 namespace dunlin::command {
@@ -25,6 +26,11 @@ struct selection {
   bool count = false;      // with `session`: client_state::stored_deliverable
   int64_t open_after = 0;  // 0 with `awaiting_reply`
 };
+
+// The entry::version that a shared store gives to a record with these bytes.
+inline int64_t version_of(std::string_view record) {
+  return static_cast<int64_t>(stable_hash(record));
+}
 
 struct totals {
   int64_t bytes = 0, receipts = 0;

@@ -5,8 +5,6 @@
 #include <future>
 #include <map>
 
-#include "base/stable_hash.hpp"
-
 namespace dunlin::command {
 namespace {
 
@@ -31,7 +29,7 @@ class command_columns {
     numbers_.push_back(r.number());
     dues_.push_back(r.due_ms());
     expiries_.push_back(r.expires_ms());
-    versions_.push_back(static_cast<int64_t>(stable_hash(bytes)));
+    versions_.push_back(version_of(bytes));
     opens_.push_back(!is_final(r));
     e.removed ? records_.push_null() : records_.push_back(pg::bytea{bytes});
     if (is_deliverable(r))
