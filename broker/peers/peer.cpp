@@ -21,6 +21,11 @@ void report(node_link& link, const report_expulsion& e) {
   (link.ours.connection ? link.ours : link.theirs).say(f);
 }
 
+// It has no mail and begins with queue 0 (broker/modes/postgresql/inbox/store/pack.hpp).
+bool names_groups(std::string_view appended) {
+  return appended.find_first_not_of('\0') >= 2 * sizeof(int64_t);
+}
+
 void poke(node_link& link, poke_peer p) {
   proto::Frame f;
   if (!p.commands_finished.empty() && link.is_silent()) return;
@@ -32,6 +37,8 @@ void poke(node_link& link, poke_peer p) {
     f.set_poke(true);
   else
     f.set_appended(std::move(p.appended));
+  // Release 0.9 ignores the groups, and has to poll.
+  if (f.has_appended() && names_groups(f.appended())) f.set_poke(true);
   link.ours.say(f);
 }
 
@@ -150,7 +157,7 @@ bool peer::take(node_link::half& h, std::string_view header, std::string_view bo
     for (const std::string& id : f.commands_finished()) s->finished_elsewhere(id);
   }
   if (const auto& gate = parts_.node.inboxes) {
-    if (f.poke()) gate->on_poke();
+    if (f.poke() && !f.has_appended()) gate->on_poke();
     if (f.has_appended()) gate->on_append(f.appended());
     if (f.has_expelled()) gate->on_expulsion(f.expelled());
   }

@@ -168,6 +168,26 @@ TEST_F(DatabaseClusterSim, APersistentMemberGetsQos2OnlyThroughTheInboxOfItsGrou
   EXPECT_EQ(s.payloads(), "x");
 }
 
+TEST_F(DatabaseClusterSim, TheTurnOfAFullMemberDoesNotAwaitAPeriodicPoll) {
+  client& p = n_.connect(0, "p");
+  client& full = n_.connect(1, "full", {.clean = false, .expiry_s = 3600, .receive_max = 1});
+  full.auto_ack = false;
+  subscribe(full, "$share/g/t", 1);
+  publish(p, "t", 1);
+  client& s = n_.connect(0, "s", persistent_);
+  subscribe(s, "$share/g/t", 1);
+  // Polls come more often after one that has found messages, so each message follows a pause.
+  constexpr uint64_t messages = 200, step_ms = 10;
+  uint64_t waited_ms = 0;
+  for (uint64_t i = 0; i < messages; ++i) {
+    n_.advance(500 + random_.below(250));
+    p.publish("t", "x", 1);
+    for (; s.payloads().empty() && waited_ms < 1000 * messages; waited_ms += step_ms)
+      n_.advance(step_ms);
+  }
+  EXPECT_LT(waited_ms / messages, 135u);  // about 120, and 150 if the full node woke nobody
+}
+
 TEST_F(DatabaseClusterSim, AGroupKeepsItsRouteUntilItsLastMemberLeaves) {
   client& s = n_.connect(1, "s", persistent_);
   client& clean = n_.connect(1, "clean");

@@ -130,11 +130,26 @@ inbox::queue_limits tables::limits_of(const session& s, inbox::queue_limits l) c
   return l;
 }
 
+inbox::append_result::turn tables::find_next_member(const inbox::queue_change& c) const {
+  std::vector<key> members;
+  for (const auto& [of, b] : subscriptions_)
+    if (of.first == c.id) members.push_back(of.second);
+  std::ranges::rotate(members, std::ranges::upper_bound(members, c.last_member));
+  members.resize(std::min<size_t>(members.size(), 64));
+  for (const key& id : members)
+    if (const auto s = sessions_.find(id); s != sessions_.end() && !s->second.expires)
+      for (const postgresql::node_row& n : nodes_)
+        if (n.id == s->second.node && !n.expelled) return {c.id, 0, id, n.id};
+  return {c.id, 0, c.last_member, 0};
+}
+
 void tables::append_to_groups(const inbox::append_request& r, inbox::append_result& result) {
   std::map<session*, std::vector<const inbox::queue_change*>> by_group;
   for (const inbox::queue_change& c : r.groups)
     if (session* group = find(c.id, c.queue)) by_group[group].push_back(&c);
   for (const auto& [group, all] : by_group) {
+    result.turns.push_back(find_next_member(*all.front()));
+    result.turns.back().count = static_cast<uint32_t>(all.size());
     inbox::queue_limits l = limits_of(*group, r.limits);
     lower_base(*group, l);
     uint64_t bytes = group->growth().bytes;
@@ -254,15 +269,19 @@ inbox::take_result tables::take(int32_t n, const inbox::take_request& r) {
   session& m = member->second;
   if (m.claim != r.member.claim || m.node != n) return {};
   uint32_t count = 0;
+  std::vector<std::string> copies;
+  size_t bytes = 0;
   for (; group != sessions_.end() && count < r.count && group->second.messages > 0; ++count) {
     session& g = group->second;
     g.at.acked = g.at.sent = chunks_of(g.queue).begin()->first;
     stored_chunk c = remove(g, g.at.acked);
     c.origin = r.group;
     c.member = r.options;
+    bytes += 4 + copies.emplace_back(c.messages).size();
     push(m, std::move(c));
   }
-  return {count, m.at.next};
+  if (bytes > 1800) copies.clear();  // the SQL counts those of the whole call
+  return {count, m.at.next, false, std::move(copies)};
 }
 
 std::string tables::check_accounts() const {

@@ -173,6 +173,7 @@ class tables {
   bool append_if_it_fits(session& s, const inbox::queue_change& c, const inbox::queue_limits& l);
   uint32_t append_to_full(session& s, const inbox::queue_change& c, const inbox::queue_limits& l,
                           inbox::append_result& result);
+  inbox::append_result::turn find_next_member(const inbox::queue_change& c) const;
   void append_to_groups(const inbox::append_request& r, inbox::append_result& result);
   const chunks& chunks_of(int64_t queue) const;
 

@@ -40,6 +40,10 @@ void reader::take(std::string_view appended) {
   while (!in.rest().empty()) {
     const appended_chunk c = unpack_appended(in);
     if (!in.whole()) return;
+    if (c.queue == 0) {
+      co_.groups().has_turn(byte_reader(c.messages).number<key>(), c.count);
+      continue;
+    }
     // Between two claims the database may have dropped the chunk.
     const auto q = queues_.find(c.queue);
     const bool is_current = q != queues_.end() && q->second.claim == c.claim;

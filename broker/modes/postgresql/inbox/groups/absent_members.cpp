@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "broker/modes/postgresql/inbox/groups/groups.hpp"
-#include "broker/modes/postgresql/inbox/reader.hpp"
 
 namespace dunlin::inbox {
 
@@ -49,10 +48,7 @@ void absent_members::return_next() {
   const absent_member m = due_.back();
   due_.pop_back();
   co_.store().return_held(m, co_.reply<int64_t>([this](int64_t returned) {
-    if (returned > 0) {
-      co_.reader().poll_soon();
-      co_.shared().poke({}, {});
-    }
+    if (returned > 0) co_.groups().wake_all_nodes();
     return_next();
   }));
 }

@@ -37,6 +37,7 @@ void groups::leave(int64_t queue, const key& id) {
   std::erase_if(g->second.seats, [&](const seat& s) { return s.queue == queue; });
   if (!g->second.seats.empty()) return;
   write_drops(id, g->second);
+  if (g->second.assigned > 0) wake_all_nodes();
   groups_.erase(g);
 }
 
@@ -107,6 +108,18 @@ void groups::has_messages(const key& id, uint64_t count) {
   changed_ = true;
 }
 
+void groups::has_turn(const key& id, uint64_t count) {
+  const auto g = groups_.find(id);
+  if (g == groups_.end()) return wake_all_nodes();
+  g->second.assigned += count;
+  changed_ = true;
+}
+
+void groups::wake_all_nodes() const {
+  co_.reader().poll_soon();
+  co_.shared().poke({}, {});
+}
+
 // In equal parts, beginning after the member that got the last one.
 void groups::share_out(const key& id, group& g, std::vector<take_request>& requests) {
   const size_t first = g.turn;
@@ -117,7 +130,7 @@ void groups::share_out(const key& id, group& g, std::vector<take_request>& reque
   const uint64_t ahead_max = g.messages < backlog_min ? 0 : g.messages / 2 / g.seats.size();
   const uint32_t held_max = member_messages_max(g);
   for (size_t i = 0; i < g.seats.size() && wanted > 0; ++i) {
-    const seat& s = g.seats[(first + i) % g.seats.size()];
+    seat& s = g.seats[(first + i) % g.seats.size()];
     member& m = members_.at(s.queue);
     const size_t left = g.seats.size() - i;
     const uint64_t limit = m.limit + std::min(m.ahead, ahead_max);
@@ -126,6 +139,7 @@ void groups::share_out(const key& id, group& g, std::vector<take_request>& reque
     if (held_max > 0) count = std::min(count, s.holds.room(held_max));
     if (count == 0) continue;
     requests.push_back({id, m.of, static_cast<uint32_t>(count), s.options});
+    s.is_taking = true;
     m.next += count;
     g.messages -= count;
     wanted -= count;
@@ -136,7 +150,14 @@ void groups::share_out(const key& id, group& g, std::vector<take_request>& reque
 void groups::flush() {
   if (taking_ || !std::exchange(changed_, false)) return;
   std::vector<take_request> requests;
-  for (auto& [id, g] : groups_) share_out(id, g, requests);
+  bool lacks_room = false;
+  for (auto& [id, g] : groups_) {
+    const uint64_t assigned = std::exchange(g.assigned, 0);
+    g.messages += assigned;
+    share_out(id, g, requests);
+    lacks_room = lacks_room || (assigned > 0 && g.messages > 0);
+  }
+  if (lacks_room) wake_all_nodes();
   if (requests.empty()) return;
   taking_ = true;
   auto done = co_.reply<std::vector<take_result>>([this, requests](const auto& results) {
@@ -156,16 +177,20 @@ void groups::taken(const std::vector<take_request>& requests,
     const auto m = members_.find(r.member.queue);
     if (m == members_.end() || m->second.of.claim != r.member.claim) continue;
     m->second.next = results[i].next;
-    if (const auto g = groups_.find(r.group); g != groups_.end() && member_messages_max(g->second))
-      if (seat* s = seat_of(r.group, r.member.queue))
-        s->holds.add(results[i].count, results[i].next);
+    seat* s = seat_of(r.group, r.member.queue);
+    if (s && member_messages_max(groups_.at(r.group)))
+      s->holds.add(results[i].count, results[i].next);
     if (results[i].count < r.count) has_messages(r.group, 0);
-    if (results[i].count > 0)
+    // A member that has left during the call may have returned the messages by now.
+    const bool has_stayed = s && std::exchange(s->is_taking, false);
+    uint64_t last = results[i].next - results[i].count;
+    if (has_stayed)
+      for (const std::string& copy : results[i].copies)
+        co_.reader().announce({r.member.queue, ++last, 1, r.options, copy});
+    if (last < results[i].next)
       co_.reader().announce({.queue = r.member.queue, .last = results[i].next});
   }
-  if (!dealt) return;
-  co_.reader().poll_soon();
-  co_.shared().poke({}, {});
+  if (dealt) wake_all_nodes();
 }
 
 }  // namespace dunlin::inbox

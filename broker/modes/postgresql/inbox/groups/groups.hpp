@@ -2,6 +2,10 @@
 // messages from there into theirs, so nothing is chosen for a member that is gone. This is the list
 // of the members on this node. A part of the coordinator.
 //
+// A node that appends to a group wakes only the node of one member, and takes the members in turn.
+// If that node lacks room, it makes all nodes poll. If it has failed, their periodic polls find the
+// messages.
+//
 // With a hash strategy or `sticky`, whoever asks moves the next messages to the connected members
 // that they belong to, on any node.
 //
@@ -34,6 +38,9 @@ class groups {
 
   std::vector<key> to_poll() const;
   void has_messages(const key& id, uint64_t count);
+  // No other node was told of these new messages.
+  void has_turn(const key& id, uint64_t count);
+  void wake_all_nodes() const;
   // Those that are declared or have a persistent member here, so returned messages stay stored.
   std::vector<key> lasting() const;
   void flush();
@@ -52,6 +59,7 @@ class groups {
     std::string options = {};
     bool is_persistent = false;
     member_holdings holds = {};
+    bool is_taking = false;
   };
   struct group {
     std::string text = {}, name = {}, filter = {};
@@ -60,6 +68,7 @@ class groups {
     std::vector<seat> seats = {};
     size_t turn = 0;
     uint64_t messages = 0;  // as far as this node knows
+    uint64_t assigned = 0;  // by has_turn(), and not yet in `messages`
   };
 
   void leave(int64_t queue, const key& id);

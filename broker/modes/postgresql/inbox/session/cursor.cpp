@@ -72,6 +72,8 @@ void cursor::fetch_again() {
   fetch_end_ = next_;
   buffer_.clear();
   buffer_bytes_ = 0;
+  copies_.clear();
+  copies_bytes_ = 0;
   fetch_is_void_ = next_at_fetch_.has_value();
   for (size_t left = extents_.size(); left > 0; --left) {
     const extent e = extents_.front();
@@ -90,8 +92,6 @@ void cursor::note_moved(uint64_t cut, uint64_t next) {
   }
   moved_end_ = next;
   next_ = std::max(next_, next);
-  copies_.clear();
-  copies_bytes_ = 0;
   fetch_again();
 }
 

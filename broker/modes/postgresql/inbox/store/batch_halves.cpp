@@ -135,6 +135,7 @@ void join_outcomes(append_result& result, append_result later) {
   std::ranges::copy(later.crowded, std::back_inserter(result.crowded));
   std::ranges::copy(later.lagging, std::back_inserter(result.lagging));
   std::ranges::copy(later.skipped, std::back_inserter(result.skipped));
+  std::ranges::copy(later.turns, std::back_inserter(result.turns));
   result.expired += later.expired;
   result.dropped += later.dropped;
   result.for_failed_sessions += later.for_failed_sessions;

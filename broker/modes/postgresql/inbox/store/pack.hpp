@@ -38,6 +38,9 @@ void apply_member(std::string_view member, core::delivery& d);
 
 // A chunk that was just committed, for the node that owned its session under this claim. Several
 // follow each other in proto::Frame::appended, after the ID of the mail that announces them or 0.
+//
+// With `queue` 0, it asks the node to take `count` messages from the group whose key is in
+// `messages`. Such entries have a frame of their own, without mail (broker/peers/peer.cpp).
 struct appended_chunk {
   int64_t queue = 0, claim = 0;
   uint64_t last = 0;

@@ -65,6 +65,8 @@ append_result to_append_result(result_reader& in) {
     r.short_of_room.emplace_back(queue, in.int32());
   }
   for (int32_t left = in.int32(); left > 0; --left) r.skipped.push_back(in.int64());
+  for (int32_t left = in.int32(); left > 0; --left)
+    r.turns.push_back({in.uuid(), static_cast<uint32_t>(in.int32()), in.uuid(), in.int32()});
   while (!in.at_end())
     r.owned.push_back({static_cast<size_t>(in.int32() - 1), static_cast<uint32_t>(in.int32()),
                        static_cast<uint64_t>(in.int64()), in.int32(), in.int64()});

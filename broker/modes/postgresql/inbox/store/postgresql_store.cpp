@@ -345,6 +345,7 @@ void postgresql_store::append(std::shared_ptr<const append_request> r, reply<app
                named("group_packs", column<bytea>(r->groups, &change::pack)),
                named("group_expiries", column<int64_t>(r->groups, &change::expires_ms)),
                named("affinities", nullable_column(r->groups, &change::affinity)),
+               named("last_members", column<key>(r->groups, &change::last_member)),
                named("receipt_queues", column<int64_t>(r->receipts, &receipt_change::queue)),
                named("receipt_packets", column<int32_t>(r->receipts, &receipt_change::packet_id)),
                named("receipt_throughs", nullable_column(r->receipts, &receipt_change::through)),
@@ -413,9 +414,11 @@ void postgresql_store::take(std::vector<take_request> all, queue_limits limits,
   p.add(limit_parameters(limits));
   const auto decode = [](result_reader& in) {
     std::vector<take_result> results;
-    while (!in.at_end())
+    while (!in.at_end()) {
       results.push_back(
           {static_cast<uint32_t>(in.int32()), static_cast<uint64_t>(in.int64()), in.int32() != 0});
+      for (int32_t left = in.int32(); left > 0; --left) results.back().copies.push_back(in.text());
+    }
     return results;
   };
   db_.sessions().write("take", std::move(p), decoded_write(std::move(done), decode));

@@ -210,6 +210,7 @@ struct queue_change {
   // Of a group's message: equal values go to the same member. None: to whichever has room.
   std::optional<int64_t> affinity = {};
   bool has_receipt = false;  // one of its messages does, so it must commit with the receipts
+  key last_member{};         // of a group: append_result::turn::member of the previous call
 };
 // The affinity that selects the member that has been connected longest.
 inline constexpr int64_t oldest_member = -1;
@@ -300,6 +301,14 @@ struct append_result {
   std::vector<std::pair<int32_t, int64_t>> mail = {};
   // Queues whose rows another transaction may have locked. Nothing of their changes is written.
   std::vector<int64_t> skipped = {};
+  // The connected member whose node should take the new messages of a group.
+  struct turn {
+    key group{};
+    uint32_t count = 0;
+    key member{};
+    int32_t node = 0;  // 0: none was found
+  };
+  std::vector<turn> turns = {};
 };
 
 // The messages at the positions from last - count up to last.
@@ -362,6 +371,7 @@ struct take_result {
   uint64_t next = 0;  // of the member
   // Messages with an affinity were moved to their members instead, whose nodes have mail.
   bool dealt = false;
+  std::vector<std::string> copies = {};  // chunk::messages of each one; empty if they are large
 };
 
 // An offline session with unacknowledged messages, which is or was a member of the group.

@@ -7,12 +7,21 @@
 #include <utility>
 
 #include "base/kept_bytes.hpp"
+#include "broker/modes/postgresql/inbox/groups/groups.hpp"
 #include "broker/modes/postgresql/inbox/reader.hpp"
 #include "broker/modes/postgresql/inbox/store/batch_halves.hpp"
 #include "broker/modes/postgresql/inbox/store/pack.hpp"
 #include "broker/mqtt/control_characters.hpp"
 
 namespace dunlin::inbox {
+namespace {
+
+void send_to_nodes(const coordinator& co, absl::btree_map<int32_t, std::string> appended) {
+  for (auto& [node, chunks] : appended)
+    node == co.view().self ? co.reader().take(chunks) : co.poke(node, std::move(chunks));
+}
+
+}  // namespace
 
 queue_limits writer::limits() const { return co_.shared().limits(co_.node().in_force()); }
 
@@ -159,6 +168,7 @@ void writer::send_append() {
   request->limits = limits();
   request->limits.incoming_bytes = incoming_bytes;
   if (!request->groups.empty()) request->limits.blocking_groups = group_gates_.ids();
+  for (queue_change& c : request->groups) c.last_member = last_members_[c.id];
   const auto first_rows =
       static_cast<size_t>(std::ranges::count(request->queues, false, &queue_change::has_receipt));
   append_request second;
@@ -200,13 +210,24 @@ void writer::announce(const append_request& request, const append_result& result
     if (out.empty()) put_number(out, int64_t{0});
     pack_appended(chunk, out);
   }
-  for (auto& [node, chunks] : by_owner)
-    node == co_.view().self ? co_.reader().take(chunks) : co_.poke(node, std::move(chunks));
-  if (!request.groups.empty()) {
-    co_.reader().poll_soon();
-    co_.shared().poke({}, {});
-  }
+  send_to_nodes(co_, std::move(by_owner));
+  wake_members(result.turns);
   co_.reader().mail_deleted(request.read_mail);
+}
+
+void writer::wake_members(const std::vector<append_result::turn>& turns) {
+  constexpr size_t groups_max = 100'000;  // some may have ended
+  if (last_members_.size() > groups_max) last_members_.clear();
+  absl::btree_map<int32_t, std::string> by_node;
+  for (const append_result::turn& t : turns) {
+    last_members_[t.group] = t.member;
+    std::string& out = by_node[t.node];
+    if (out.empty()) put_number(out, int64_t{0});
+    const std::string group(t.group.begin(), t.group.end());
+    pack_appended({.count = t.count, .messages = group}, out);
+  }
+  if (by_node.erase(0) > 0) co_.groups().wake_all_nodes();
+  send_to_nodes(co_, std::move(by_node));
 }
 
 void writer::appended(const append_result& result, std::vector<job> jobs) {

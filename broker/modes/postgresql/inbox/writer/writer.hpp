@@ -143,6 +143,7 @@ class writer {
   void send_part(std::shared_ptr<const append_request> request, append_request second,
                  append_result earlier, std::vector<job> jobs);
   void announce(const append_request& request, const append_result& result);
+  void wake_members(const std::vector<append_result::turn>& turns);
   void appended(const append_result& result, std::vector<job> jobs);
   void throttle(std::vector<job>& jobs, const std::vector<int64_t>& crowded);
   void finish(std::vector<job> jobs);
@@ -168,6 +169,7 @@ class writer {
   std::vector<rule_reports::placement> placed_;  // in the append that is being built or sent
   std::vector<std::function<void()>> await_progress_;
   std::vector<int64_t> read_mail_;
+  absl::flat_hash_map<key, key> last_members_;  // by group; see queue_change::last_member
 };
 
 }  // namespace dunlin::inbox

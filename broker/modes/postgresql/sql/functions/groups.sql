@@ -2,22 +2,25 @@
 
 -- A part of append(), which has locked the groups. Each message becomes a chunk. `long_ids` are the
 -- groups that may be over half full. `losers` and `loser` are as in the result of append(). The
--- `blocking_groups` take every message (back_pressure.sql).
+-- `blocking_groups` take every message (back_pressure.sql). `turns` has for each group: its id, the
+-- number of its messages in the call, and the result of find_next_member().
 CREATE FUNCTION append_to_groups(ids uuid[], queues bigint[], packs bytea[], expiries bigint[],
-                                 affinities bigint[], limits queue_limits, rooms queue_room,
+                                 affinities bigint[], last_members uuid[], limits queue_limits, rooms queue_room,
                                  OUT expired bigint, OUT dropped bigint, OUT short bytea, OUT long_ids uuid[],
-                                 OUT losers int, OUT loser bytea)
+                                 OUT losers int, OUT loser bytea, OUT turns bytea)
 LANGUAGE plpgsql AS $$
 DECLARE g record; r record; base bigint; took int; s session; is_read bool; m record; is_long bool;
   own int; messages_max bigint; bytes_max bigint; base_max bigint; has_grown bool; is_over bool;
   dropped_before bigint; name bytea;
 BEGIN
-  expired := 0; dropped := 0; short := ''; losers := 0;
+  expired := 0; dropped := 0; short := ''; losers := 0; turns := '';
   FOR g IN SELECT u.id, u.queue, array_agg(u.pack ORDER BY u.at) AS packs,
       array_agg(u.expires_ms ORDER BY u.at) AS expiries,
-      array_agg(u.affinity ORDER BY u.at) AS affinities, count(*) AS count, sum(length(u.pack)) AS size
+      array_agg(u.affinity ORDER BY u.at) AS affinities, count(*) AS count, sum(length(u.pack)) AS size,
+      last_members[min(u.at)] AS last_member
     FROM unnest(ids, queues, packs, expiries, affinities) WITH ORDINALITY
       u(id, queue, pack, expires_ms, affinity, at) GROUP BY u.id, u.queue LOOP
+    turns := turns || uuid_send(g.id) || int4send(g.count::int) || find_next_member(g.id, g.last_member);
     IF cardinality(limits.share_prefixes) > 0 THEN
       own := find_capacity(g.queue, limits.share_prefixes);
     END IF;
@@ -73,6 +76,23 @@ BEGIN
       END IF;
     END IF;
   END LOOP;
+END $$;
+
+-- The connected member that follows `after` in a circle, and its node. If the next 64 members are all
+-- offline, it returns `after` and 0.
+CREATE FUNCTION find_next_member(group_id uuid, after uuid) RETURNS bytea LANGUAGE plpgsql AS $$
+BEGIN
+  RETURN coalesce((
+    SELECT uuid_send(b.session) || int4send(t.node)
+    FROM ((SELECT session FROM subscription WHERE key = group_id AND session > after ORDER BY session)
+          UNION ALL
+          (SELECT session FROM subscription WHERE key = group_id AND session <= after ORDER BY session)
+          LIMIT 64) b,
+      LATERAL (SELECT s.node FROM session s WHERE s.id = b.session AND s.expires IS NULL
+                 AND (SELECT NOT o.expelled FROM node o WHERE o.id = s.node) LIMIT 1) t
+    LIMIT 1), uuid_send(after) || int4send(0));
+EXCEPTION WHEN data_corrupted OR index_corrupted THEN  -- a member's row must not fail the group
+  RETURN uuid_send(after) || int4send(0);
 END $$;
 
 CREATE FUNCTION has_connected_member(group_id uuid) RETURNS bool LANGUAGE plpgsql AS $$
@@ -155,15 +175,16 @@ BEGIN
     IS NOT NULL;
 END $$;
 
--- Moves messages from groups into the queues of members. Returns for each: how many, `next`, and
--- whether deal() has made progress instead (hash_groups.sql).
+-- Moves messages from groups into the queues of members. Returns for each: how many, `next`,
+-- whether deal() has made progress instead (hash_groups.sql), and the number of copies that follow,
+-- each after its length. The copies are of all its messages or none, and too small for TOAST.
 CREATE FUNCTION take(n int, groups uuid[], members uuid[], claims bigint[], counts int[],
                      member_options bytea[], messages_max bigint, window_max bigint, bytes_max bigint,
                      drops_oldest bool, total_bytes_max bigint) RETURNS bytea
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET enable_hashjoin = off
 SET enable_mergejoin = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE c record; g record; m record; moved record; dealt int; result bytea := '';
-  dealing uuid[]; locked uuid[]; most record;
+  dealing uuid[]; locked uuid[]; most record; copies bytea; result_bytes_max constant int := 1800;
 BEGIN
   -- deal() writes to all members of its group, and locking them later would deadlock.
   dealing := ARRAY(SELECT s.id FROM session s WHERE s.id = ANY(groups) AND has_affinity(s.queue, s.acked));
@@ -178,7 +199,7 @@ BEGIN
     SELECT queue, acked INTO g FROM session WHERE id = c.group_id;
     SELECT queue, next INTO m FROM session WHERE id = c.member AND claim = c.claim AND node + 0 = n;
     IF NOT FOUND THEN
-      result := result || int4send(0) || int8send(0) || int4send(0);
+      result := result || int4send(0) || int8send(0) || int4send(0) || int4send(0);
       CONTINUE;
     END IF;
     IF has_affinity(g.queue, g.acked) THEN
@@ -188,13 +209,19 @@ BEGIN
                       greatest(most.messages, slow_member_max(messages_max)), window_max)::int;
       END IF;
       result := result || int4send(0) || (SELECT int8send(next) FROM session WHERE id = c.member)
-        || int4send(dealt);
+        || int4send(dealt) || int4send(0);
       CONTINUE;
     END IF;
     SELECT count(*)::int AS count, sum(size) AS size, max(last) AS last,
         array_agg(last ORDER BY last) AS lasts INTO moved
       FROM (SELECT last, size FROM chunk WHERE queue = g.queue AND last > g.acked
             ORDER BY last LIMIT c.count) k;
+    copies := NULL;
+    IF length(result) + 4 * moved.count + moved.size <= result_bytes_max THEN
+      SELECT int4send(moved.count) || string_agg(int4send(length(messages)) || messages, '' ORDER BY last)
+        INTO copies FROM chunk WHERE queue = g.queue AND last > g.acked AND last <= moved.last
+        HAVING count(body) = 0;
+    END IF;
     IF moved.count > 0 THEN
       PERFORM move_chunks(g.queue, moved.lasts, m.queue, m.next, c.group_id, c.options);
       UPDATE session SET acked = moved.last, sent = moved.last, messages = messages - moved.count,
@@ -202,7 +229,8 @@ BEGIN
       UPDATE session SET next = next + moved.count, messages = messages + moved.count,
         bytes = bytes + moved.size WHERE id = c.member;
     END IF;
-    result := result || int4send(moved.count) || int8send(m.next + moved.count) || int4send(0);
+    result := result || int4send(moved.count) || int8send(m.next + moved.count) || int4send(0)
+      || coalesce(copies, int4send(0));
   END LOOP;
   RETURN result;
 END $$;
@@ -214,6 +242,7 @@ BEGIN
                  WHERE key = group_id AND session = '00000000-0000-0000-0000-000000000000');
 END $$;
 
+COMMENT ON FUNCTION find_next_member IS 'inherits';
 COMMENT ON FUNCTION has_connected_member IS 'inherits';
 COMMENT ON FUNCTION name_of IS 'inherits';
 COMMENT ON FUNCTION find_capacity IS 'inherits';

@@ -102,7 +102,8 @@ END $$;
 -- last one whether it is connected and its name; the number of crowded queues, and these; the same for the ids of
 -- lagging queues (back_pressure.sql); the number of
 -- mails, and the node and id of each; the number of queues that lacked room, and each with the number
--- of messages that it took; the number of skipped queues, and these;
+-- of messages that it took; the number of skipped queues, and these; the number of groups, and
+-- the `turns` of append_to_groups();
 -- then for each queue with an owner that has taken messages:
 -- element, how many, `next`, owner and claim.
 CREATE FUNCTION append(n int, ids uuid[], queues bigint[], counts int[], exempts int[],
@@ -110,7 +111,7 @@ CREATE FUNCTION append(n int, ids uuid[], queues bigint[], counts int[], exempts
                        expiries bigint[], acked_from bigint[], acks bigint[], releases bigint[],
                        freed_messages bigint[], freed_bytes bigint[], group_ids uuid[],
                        group_queues bigint[], group_packs bytea[], group_expiries bigint[],
-                       affinities bigint[], receipt_queues bigint[], receipt_packets int[],
+                       affinities bigint[], last_members uuid[], receipt_queues bigint[], receipt_packets int[],
                        receipt_throughs uuid[], read_mail bigint[], skips_locked bool,
                        paces bigint[], limits queue_limits)
 RETURNS bytea
@@ -119,7 +120,7 @@ SET enable_mergejoin = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
   counted text; owned bytea; overflows int[]; i int; o session; r record;
   expired bigint := 0; dropped bigint := 0; crowded bytea; mails bytea; body_ids bigint[];
-  short bytea := ''; long_ids uuid[]; lagging bytea := '';
+  short bytea := ''; long_ids uuid[]; lagging bytea := ''; turns bytea := '';
   finished int[]; few_rows constant int := 16;
   running xid[]; next_xid_age int; written int[]; skipped bytea := '';
   rooms queue_room := room_of_queues(limits.total_bytes_max, limits.incoming_bytes);
@@ -233,7 +234,9 @@ BEGIN
   END LOOP;
 
   IF cardinality(group_ids) > 0 THEN
-    r := append_to_groups(group_ids, group_queues, group_packs, group_expiries, affinities, limits, rooms);
+    r := append_to_groups(group_ids, group_queues, group_packs, group_expiries, affinities, last_members,
+                          limits, rooms);
+    turns := r.turns;
     expired := expired + r.expired;
     dropped := dropped + r.dropped;
     short := short || r.short;
@@ -264,7 +267,7 @@ BEGIN
     || coalesce(crowded, '') || int4send(length(lagging) / 16) || lagging
     || int4send(coalesce(length(mails), 0) / 12) || coalesce(mails, '')
     || int4send(length(short) / 12) || short || int4send(length(skipped) / 8) || skipped
-    || coalesce(owned, '');
+    || int4send(length(turns) / 40) || turns || coalesce(owned, '');
 END $$;
 
 -- Everything that a node waits for, by kind: its mail ('w', 'r', 'f'), the chunks

@@ -281,7 +281,12 @@ class random_caller {
         absl::StrAppend(&line, " ", name(s.id), ":", name(s.queue), text(s.wants), s.group);
         // All alike, because the order in which the sweep gives them back is not defined.
         for (size_t n = s.group.empty() ? 0 : random_.below(4); n > 0; --n)
-          into.groups.push_back({s.id, s.queue, "2job", 1, 0, never_ms});
+          into.groups.push_back({.id = s.id,
+                                 .queue = s.queue,
+                                 .pack = "2job",
+                                 .count = 1,
+                                 .expires_ms = never_ms,
+                                 .last_member = last_members_[s.id]});
       }
     }
     return line;
@@ -322,7 +327,7 @@ class random_caller {
     // A new field fails to compile here. Only the log uses `losers`, and only containing_store
     // sets `omitted`.
     const auto [appended, expired, dropped, losers, omitted, short_of_room, crowded, lagging, mail,
-                skipped] = ask<append_result>(&shared_store::append, r);
+                skipped, turns] = ask<append_result>(&shared_store::append, r);
     me().read_mail.clear();
     texts owned;
     for (const auto& [owner, id] : mail) {
@@ -337,6 +342,11 @@ class random_caller {
       owned.insert(absl::StrCat("short ", name(queue), "+", taken));
     for (const int64_t queue : crowded) owned.insert(absl::StrCat("crowded ", name(queue)));
     for (const int64_t queue : skipped) owned.insert(absl::StrCat("skipped ", name(queue)));
+    for (const append_result::turn& t : turns) {
+      last_members_[t.group] = t.member;
+      owned.insert(absl::StrCat(name(t.group), "+", t.count, " for ",
+                                t.node == 0 ? "all" : name(t.member) + node_names({t.node})));
+    }
     for (const key& id : lagging) owned.insert("lagging " + name(id));
     std::vector<key> ids{group_key(filters[2]), group_key(filters[3])};
     for (const auto& [id, queue] : known_queues_) ids.push_back(id);
@@ -384,7 +394,7 @@ class random_caller {
     std::string line = "take";
     for (const take_result& r :
          ask<std::vector<take_result>>(&shared_store::take, all, queue_limits{}))
-      absl::StrAppend(&line, " took ", r.count, "=", r.next);
+      absl::StrAppend(&line, " took ", r.count, "=", r.next, " ", absl::StrJoin(r.copies, ","));
     return line;
   }
 
@@ -425,6 +435,7 @@ class random_caller {
   std::array<process, subject::nodes> processes_;
   std::map<key, std::string> client_ids_;
   std::map<key, int64_t> known_queues_;
+  std::map<key, key> last_members_;  // by group
   std::map<int64_t, size_t> names_;
   std::map<int32_t, size_t> node_names_;
   bool grace_runs_ = false;

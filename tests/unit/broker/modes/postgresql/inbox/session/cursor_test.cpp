@@ -179,6 +179,14 @@ TEST_F(Cursor, QoS0PassesAFullWindowAnOutageAndItsBound) {
   EXPECT_EQ(sent(), "a1 x0");
 }
 
+TEST_F(Cursor, AWaitingCopyThatHasReturnedToItsGroupIsNotSent) {
+  resume({.next = 1});
+  cursor_->announce(make_chunk(1, "b"), 0);
+  cursor_->fetch_again();
+  fetch({make_chunk(0, "a")});
+  EXPECT_EQ(sent(), "a1");
+}
+
 TEST_F(Cursor, WhatIsFetchedAgainIsFreedOnce) {
   resume({.next = 4}, false, 1);
   fetch({make_chunk(0, "ab"), make_chunk(2, "c"), make_chunk(3, "d")});
