@@ -241,7 +241,7 @@ void outgoing::refuse_unsent(const std::function<bool(const delivery&)>& f, tall
     if (e.at != stage::published || !f(e.d)) continue;
     flight_bytes_ -= static_cast<uint32_t>(e.d.msg->footprint());
     drop_delivery(e.d, &tally::refused, t);
-    e = {{}, stage::done};
+    e = e.d.qos == 2 ? flight_entry{{.qos = 2}, stage::released} : flight_entry{{}, stage::done};
   }
   pop_done();
   for (size_t left = queue_.size(); left > 0; --left) {
@@ -372,8 +372,19 @@ void outgoing::pump(uint64_t now_ms, std::string& out, size_t out_bytes_max, tal
   while (window_open() && out.size() <= out_bytes_max) {
     if (transmitted_ < flight_.size()) {  // sent on an earlier connection
       const size_t index = transmitted_++;
-      if (!transmit(index, true, now_ms, out, t))
-        finish(flight_[index], note_unsent(extras_.get(), flight_[index].d, t), t);
+      if (transmit(index, true, now_ms, out, t)) continue;
+      flight_entry& f = flight_[index];
+      const auto why = note_unsent(extras_.get(), f.d, t);
+      if (f.d.qos == 2 && why == &tally::refused) {
+        // A client that has the message keeps its packet identifier until a PUBREL frees it.
+        ++t.refused;
+        flight_bytes_ -= static_cast<uint32_t>(f.d.msg->footprint());
+        release_delivery(extras_, f.d, why, t);
+        f = {{.qos = 2}, stage::released};
+        transmit(index, true, now_ms, out, t);
+      } else {
+        finish(f, why, t);
+      }
       continue;
     }
     if (queue_.empty() || !may_send_new()) return;

@@ -559,6 +559,10 @@ void client::describe(operate::session_facts& f) const {
   if (listener_) f.listener = listener_->name();
   if (has_commands_ && command_link::of(session_)->is_in_flight()) ++f.in_flight;
   f.held = waits_for_answers_ || held_;
+  if (const withheld_messages* w = login_ ? login_->withheld() : nullptr) {
+    f.queued_messages += w->set_aside().messages;
+    f.queued_bytes += w->set_aside().bytes;
+  }
 }
 
 }  // namespace dunlin

@@ -12,6 +12,7 @@
 #include "base/wall_clock.hpp"
 #include "broker/mqtt/topic.hpp"
 #include "broker/session/client.hpp"
+#include "broker/session/connect/foreign_session.hpp"
 #include "broker/session/connect/login_check.hpp"
 #include "broker/session/connect/purge_log.hpp"
 #include "broker/session/connect/will_author.hpp"
@@ -19,6 +20,7 @@
 #include "broker/session/ownership/wills.hpp"
 #include "broker/session/subscriber/disk_queue.hpp"
 #include "broker/session/subscriber/group_loans.hpp"
+#include "broker/session/subscriber/session_queue.hpp"
 #include "broker/session/subscriber/shared_return.hpp"
 #include "broker/session/subscriber/subscriptions.hpp"
 #include "broker/session/topic_rules.hpp"
@@ -45,13 +47,12 @@ enum class revocation_scope : uint8_t {
   ended_login,           // and with those that were withheld before
 };
 
-bool allows_filter(const session_base& s, const access::rights& r, std::string_view filter) {
-  const auto& roles = s.node().in_force().roles;
-  return r.may_subscribe(filter).allowed && !(roles && roles->keeps_out(r.role(), filter));
+bool allows_filter(const settings& s, const access::rights& r, std::string_view filter) {
+  return r.may_subscribe(filter).allowed && !(s.roles && s.roles->keeps_out(r.role(), filter));
 }
 
 // Without the user's grants and denials in the catalog.
-bool role_allows_filter(const session_base& s, const access::role& r, core::topic_user who,
+bool role_allows_filter(const settings& s, const access::role& r, core::topic_user who,
                         std::string_view filter) {
   const auto own = std::make_shared<const access::role>(r.without_extension());
   return allows_filter(s, access::rights(own, who), filter);
@@ -60,7 +61,8 @@ bool role_allows_filter(const session_base& s, const access::role& r, core::topi
 // Whether what forbids the subscription may be a mistake.
 bool is_suspended_instead(client_host& s, const access::role& r, core::topic_user who,
                           revocation_scope scope, std::string_view filter) {
-  if (r.is_extended() && role_allows_filter(s, r, who, filter)) return false;  // a denial
+  if (r.is_extended() && role_allows_filter(s.node().in_force(), r, who, filter))
+    return false;  // a denial
   if (scope != revocation_scope::shared_subscriptions)
     return scope == revocation_scope::withholding;
   return s.state().expiry_s() > 0 && s.storage().has_group_queues() &&
@@ -79,7 +81,8 @@ std::vector<std::string> find_forbidden(session_base& s, const access::rights& r
   for (const auto& [text, subscription] : s.state().subscriptions()) {
     const std::string_view filter = text.view();
     if (scope == revocation_scope::shared_subscriptions && !mqtt::parse_shared(filter)) continue;
-    if (!suspended.contains(filter) && !allows_filter(s, r, filter) && !is_automatic(s, filter))
+    if (!suspended.contains(filter) && !allows_filter(s.node().in_force(), r, filter) &&
+        !is_automatic(s, filter))
       forbidden.emplace_back(filter);
   }
   return forbidden;
@@ -135,16 +138,17 @@ due_filters find_due_filters(session_base& s, const access::role_ptr& role, core
   due_filters due;
   std::vector<withheld_filter> all = withheld_filters(s);
   if (all.empty()) return due;
+  const settings& now = s.node().in_force();
   const bool is_enforced = role && role->enforced();
   const int64_t now_ms = std::max<int64_t>(wall_clock_ms(), l ? l->wall_now_ms() : 0);
   const bool is_crowded =
       crowds_out_others(s, l && l->withheld() ? l->withheld()->set_aside() : core::amount{});
   for (withheld_filter& f : all) {
     const bool is_allowed = !is_enforced || is_automatic(s, f.filter) ||
-                            allows_filter(s, access::rights(role, who), f.filter);
+                            allows_filter(now, access::rights(role, who), f.filter);
     // A grant never restores messages: they may be from a time when it was revoked.
     const bool is_by_catalog = is_enforced && role->is_extended() &&
-                               is_allowed != role_allows_filter(s, *role, who, f.filter);
+                               is_allowed != role_allows_filter(now, *role, who, f.filter);
     const bool is_shared = mqtt::parse_shared(f.filter).has_value();
     const bool is_whole = is_shared || s.state().subscriptions().contains(f.filter);
     // Nothing says since when an offline client is allowed again.
@@ -171,16 +175,11 @@ void end_withheld(client_host& s, const std::vector<withheld_filter>& all) {
   }
 }
 
-// The returning client has not acknowledged some messages, and must not get the suspended ones.
-void settle_retransmissions(client_host& s, const std::vector<withheld_filter>& all) {
+// What the returning client has not acknowledged returns to the groups in which it is suspended.
+void return_retransmissions(client_host& s, const std::vector<withheld_filter>& all) {
   if (s.state().to_client.in_flight() == 0 && !s.storage().has_retransmissions(s)) return;
   for (const withheld_filter& f : all) {
-    const bool is_shared = mqtt::parse_shared(f.filter).has_value();
-    const auto found = s.state().subscriptions().find(is_shared ? f.placeholder : f.filter);
-    // It would keep the packet identifier of an exchange that never ends.
-    if (found != s.state().subscriptions().end() && found->second.options.qos == 2)
-      s.connects().set_out_of_step();
-    if (!is_shared || s.state().subscriptions().contains(f.filter)) continue;
+    if (!mqtt::parse_shared(f.filter) || s.state().subscriptions().contains(f.filter)) continue;
     return_all_shared(s, {core::filter_parts(core::filter_ptr(f.filter))});
     s.storage().subscription_changed(s, f.filter, nullptr, false);  // an inbox returns them
   }
@@ -260,6 +259,37 @@ void purge_queue(client_host& s) {
   if (s.state().expiry_s() == 0) return;
   const auto is_wanted = with_purge_log(s.client_id(), wanted_messages(s));
   if (!s.storage().purge(s, is_wanted)) drop_from_memory(s, is_wanted);
+}
+
+// The client is offline, and these messages are about to join its queue.
+void end_due_suspensions(client_host& s, const core::amount& arriving) {
+  const int64_t now_ms = wall_clock_ms();
+  const bool may_be_crowded = (queue_length(s) += arriving).exceeds(queue_capacity(s) / 2);
+  std::vector<withheld_filter> forbidden;
+  for (withheld_filter& f : withheld_filters(s)) {
+    if (mqtt::parse_shared(f.filter) || (now_ms < f.until_ms && !may_be_crowded)) continue;
+    if (!is_permitted_again(s.node().in_force(), s.user(), f.filter))
+      forbidden.push_back(std::move(f));
+    else if (s.state().subscriptions().contains(f.filter))
+      restore_withheld(s, f.placeholder);
+  }
+  if (!forbidden.empty() && !crowds_out_others(s, arriving))
+    std::erase_if(forbidden, [now_ms](const withheld_filter& f) { return now_ms < f.until_ms; });
+  if (forbidden.empty()) return;
+  end_withheld(s, forbidden);
+  purge_queue(s);
+}
+
+// They were on their way when their subscription ended, and apply_rights() would drop them later.
+void drop_unwanted_arrivals(session_base& s, std::vector<core::delivery>& all, core::tally& t) {
+  const auto is_wanted = with_purge_log(s.client_id(), wanted_messages(s));
+  std::erase_if(all, [&](core::delivery& d) {
+    if (d.share != 0 || d.msg->is_relabeled() || is_wanted(*d.msg)) return false;
+    ++t.queued;
+    t.drop(d, &core::tally::refused);
+    if (d.stored) t.finished.push_back({std::move(d.msg), d.share});
+    return true;
+  });
 }
 
 void check_will(session_base& s, const access::rights& r) {
@@ -392,7 +422,7 @@ void apply_rights(client_host& s, const connect_request& r) {
   const due_filters due = find_due_filters(s, r.role, who, nullptr);
   if (due.lacks_subscription) s.connects().set_out_of_step();
   end_withheld(s, due.ended);
-  settle_retransmissions(s, due.lasting);
+  return_retransmissions(s, due.lasting);
   if (s.connects().out_of_step()) drop_unwanted(s);
 }
 
@@ -441,6 +471,29 @@ void review_suspensions(client_host& s, client& c) {
     s.deliveries().update_flow();
   }
   c.check_keep_alive();  // sets the timer for the end of the suspensions
+}
+
+void limit_suspensions(client_host& s, std::vector<core::delivery>& arriving, core::tally& t) {
+  const auto& roles = s.node().in_force().roles;
+  if (!roles || !roles->enforced() || s.state().expiry_s() == 0 || !has_local_queue(s) ||
+      (s.hook() && s.hook()->is_transferring()))
+    return;
+  core::amount more;
+  for (const core::delivery& d : arriving)
+    if (d.qos > 0 || s.node().limits().queue_qos0()) more += {1, d.msg->footprint()};
+  // This spares most sessions the search of their subscriptions.
+  if (!(queue_length(s) += more).exceeds(queue_capacity(s) / 16)) return;
+  end_due_suspensions(s, more);
+  if (s.connects().out_of_step()) drop_unwanted_arrivals(s, arriving, t);
+}
+
+bool is_permitted_again(const settings& s, core::topic_user who, std::string_view filter) {
+  if (!s.roles || !s.roles->enforced()) return true;
+  const access::role_ptr role = who.user_name.empty()
+                                    ? s.roles->find(s.roles->role_of({}))
+                                    : present_role_of(s, who.user_name, std::string(who.client_id));
+  return role && allows_filter(s, access::rights(role, who), filter) &&
+         (!role->is_extended() || role_allows_filter(s, *role, who, filter));
 }
 
 // This connection goes on withholding the filter's messages, and the next one drops them.

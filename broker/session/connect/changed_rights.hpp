@@ -7,8 +7,11 @@
 
 #include <functional>
 #include <string_view>
+#include <vector>
 
+#include "broker/core/outgoing.hpp"
 #include "broker/routing/actors.hpp"
+#include "broker/routing/node_context.hpp"
 
 namespace dunlin {
 
@@ -27,6 +30,12 @@ void drop_p2p_messages(client_host& s);
 void begin_withholding(client_host& s, const client& c);
 // Resumes or ends the suspended subscriptions for which that is due. May end the connection.
 void review_suspensions(client_host& s, client& c);
+// The same limits for an offline client, before these messages join its queue. Removes those of
+// ended subscriptions. With PostgreSQL, append() does it (sql/functions/suspensions.sql).
+void limit_suspensions(client_host& s, std::vector<core::delivery>& arriving, core::tally& t);
+// Whether the suspended subscription of an offline client would resume if that returned now. False
+// if only a login can tell its role. May read the catalog.
+bool is_permitted_again(const settings& s, core::topic_user who, std::string_view filter);
 // The client unsubscribes: removes the filter's placeholder. False: it has none.
 bool end_suspension(client& c, std::string_view filter, reply_to reply, uint32_t& due);
 // The client has connected: lets the session look at bans and rights that came after its CONNECT.

@@ -19,23 +19,6 @@ bool roles_differ(const access::role_ptr& a, const access::role_ptr& b) {
   return a->is_confined() != b->is_confined() || (!a->is_confined() && a->name() != b->name());
 }
 
-// Null: unknown, as for a user of a JWT or of the authentication service.
-access::role_ptr present_role_of(const settings& s, std::string_view user,
-                                 const std::string& client_id) {
-  if (!s.roles) return nullptr;
-  if (s.users && s.users->has(user)) return s.roles->find(s.roles->role_of(user));
-  if (s.product && s.product->has(user)) return s.product->role();
-  const catalog::store* items = catalog::sources_of_this_node().items;
-  if (!items) return nullptr;
-  const catalog::login l{.client_id = client_id,
-                         .user_name = std::string(user),
-                         .password = {},
-                         .roles = s.roles,
-                         .product = s.product};
-  const access::role_ptr role = catalog::find_present_role(l, *items, false).role;
-  return role ? role : catalog::find_present_role(l, *items, true).role;
-}
-
 bool has_named_role(const catalog::User& u) { return u.sign_mode().empty() && u.topics().empty(); }
 
 // Of a user of the file or the catalog. Empty: there is no such user, or it has its own topics.
@@ -82,6 +65,22 @@ bool is_protected_from(session& s, const connect_request& r) {
 }
 
 }  // namespace
+
+access::role_ptr present_role_of(const settings& s, std::string_view user,
+                                 const std::string& client_id) {
+  if (!s.roles) return nullptr;
+  if (s.users && s.users->has(user)) return s.roles->find(s.roles->role_of(user));
+  if (s.product && s.product->has(user)) return s.product->role();
+  const catalog::store* items = catalog::sources_of_this_node().items;
+  if (!items) return nullptr;
+  const catalog::login l{.client_id = client_id,
+                         .user_name = std::string(user),
+                         .password = {},
+                         .roles = s.roles,
+                         .product = s.product};
+  const access::role_ptr role = catalog::find_present_role(l, *items, false).role;
+  return role ? role : catalog::find_present_role(l, *items, true).role;
+}
 
 bool may_be_foreign(const settings& s, const connect_request& r, bool is_device) {
   if (!s.roles || !s.roles->enforced() || !r.role || r.assigned_id) return false;

@@ -17,6 +17,9 @@ class client;
 class registry;
 class session;
 
+// Null: unknown, as for a user of a JWT or of the authentication service. May read the catalog.
+access::role_ptr present_role_of(const settings& s, std::string_view user,
+                                 const std::string& client_id);
 // For connect_request::may_be_foreign. The request has its role and its user name.
 bool may_be_foreign(const settings& s, const connect_request& r, bool is_device);
 // Whether the role that `user` has now differs from that of the login. False if it is unknown.

@@ -9,6 +9,7 @@
 #include "broker/mqtt/topic.hpp"
 #include "broker/operate/history/observer.hpp"
 #include "broker/session/client.hpp"
+#include "broker/session/connect/changed_rights.hpp"
 #include "broker/session/observe/events.hpp"
 #include "broker/session/subscriber/disk_queue.hpp"
 #include "broker/session/subscriber/expiry_sweep.hpp"
@@ -139,6 +140,7 @@ void deliveries::take(deliver& d, bool ended) {
     note_page(d);
   }
   net::connection* c = s.connection();
+  if (!c && !d.items.empty()) limit_suspensions(s, d.items, t);
   const settings& in_force = s.node().in_force();
   if (in_force.observes) [[unlikely]]
     for (auto& item : d.items) to_client.observe(item);

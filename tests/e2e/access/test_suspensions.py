@@ -8,7 +8,7 @@ from kit.bursts import before_end, burst, numbered
 from kit.deployment import POSTGRESQL, deployments
 from kit.node import await_equal, wait_until
 from kit.operator import dunlin
-from kit.permissions import access, await_suspended, change
+from kit.permissions import access, await_suspended, call, change
 from kit.releases import RELEASED, needs_released
 from kit.wire import Wire
 
@@ -166,6 +166,89 @@ def test_half_of_a_queue_ends_it_beside_a_permitted_subscription(deploy):
     assert received(c, p, "kept") == []
 
 
+def go_offline(deploy, c):
+    c.go_offline()
+    if deploy.database:
+        owned = "SELECT count(node) FROM dunlin.session WHERE client_id = 'c'"
+        await_equal(lambda: deploy.database.sql(owned), "0")
+
+
+def queued(node):
+    return call(node, "GET", "/clients/c")["queuedMessages"]
+
+
+@pytest.mark.parametrize("queue_full", ["drop_new", "drop_oldest"])
+@pytest.mark.parametrize("pace", ["singly", "burst"])
+def test_it_does_not_crowd_out_the_messages_of_an_offline_client(deploy, pace, queue_full):
+    node, c, p = suspend(deploy, limits={"queue_messages_max": 100, "queue_full": queue_full})
+    go_offline(deploy, c)
+    sent = [("room/a" if n % 5 else "kept", str(n)) for n in range(400)]
+    for part in [sent] if pace == "burst" else ([m] for m in sent):
+        burst(p, part)
+    await_suspended(node, "c")
+    await_equal(lambda: queued(node), 80)
+    node.stop()
+    c = connect(node.start())
+    assert not c.connack.session_present
+    assert received(c, Wire.open(node.port, "p", 5), "kept") == sent[::5]
+
+
+def test_without_a_cap_an_offline_client_may_hold_half_of_its_share(deploy):
+    size = {"bytes_max": "16MiB"}
+    node, c, p = suspend(deploy, store={"postgresql": size} if deploy.database else size)
+    go_offline(deploy, c)
+    sent = [("room/a" if n % 10 else "kept", f"{n:>50000}") for n in range(220)]
+    for message in sent[:90]:
+        p.publish_acked(*message)
+    await_suspended(node, "c", "room/#")
+    for message in sent[90:]:
+        p.publish_acked(*message)
+    await_equal(lambda: queued(node), 22)
+    assert received(connect(node), p, "kept") == sent[::10]
+
+
+@pytest.mark.parametrize("how", ["reload", "restart"])
+def test_the_limit_spares_an_offline_client_whose_role_was_corrected(deploy, how):
+    node, c, p = suspend(deploy, limits={"queue_messages_max": 100})
+    go_offline(deploy, c)
+    if how == "reload":
+        permit(node, "room/#")
+    else:
+        node.stop()
+        node.config["access"] = rights("room/#")
+        p = Wire.open(node.start().port, "p", 5)
+    if deploy.database:
+        marked = "SELECT count(*) FROM dunlin.subscription WHERE route::text LIKE 'ffffffff-%fffe'"
+        await_equal(lambda: deploy.database.sql(marked), "1")
+    sent = list(numbered("room/a", 90))
+    burst(p, sent)
+    c = connect(node)
+    assert c.connack.session_present
+    assert received(c, p, "kept") == sent
+
+
+def test_alone_it_may_fill_the_queue_of_an_offline_client(deploy):
+    node, c, p = suspend(deploy, ["room/#"], limits={"queue_messages_max": 100})
+    go_offline(deploy, c)
+    sent = list(numbered("room/a", 90))
+    burst(p, sent)
+    permit(node, "room/#")
+    assert received(connect(node), p, "room/a") == sent
+
+
+@deployments(POSTGRESQL)
+def test_a_day_ends_it_while_its_client_is_offline(deploy):
+    node, c, p = suspend(deploy, ["room/#"], limits={"queue_messages_max": 100})
+    go_offline(deploy, c)
+    deploy.database.sql(
+        "UPDATE dunlin.subscription SET filter = '$withheld/1/room/#' WHERE filter <> 'room/#'"
+    )
+    burst(p, numbered("room/a", 10))
+    await_suspended(node, "c")
+    await_equal(lambda: queued(node), 0)
+    assert not connect(node).connack.session_present
+
+
 def test_alone_it_may_fill_the_queue(deploy):
     node, c, p = suspend(deploy, ["room/#"], limits={"queue_messages_max": 100})
     for topic, payload in [*numbered("room/a", 120), ("room/p2p/c", "direct")]:
@@ -175,6 +258,65 @@ def test_alone_it_may_fill_the_queue(deploy):
     permit(node, "room/#")
     assert [int(c.take().payload) for _ in range(100)] == list(range(100))
     assert received(c, p, "room/a") == []
+
+
+def with_open_exchanges(deploy, topic_filter, topics):
+    """The client has got a QoS 2 message on each topic, and answered none. Then it is suspended."""
+    node = deploy.single({"access": rights("room/#")})
+    c, p = connect(node), Wire.open(node.port, "p", 5)
+    assert [c.subscribe(f, 2) for f in (topic_filter, "kept")] == [2, 2]
+    identifiers = []
+    for topic in topics:
+        p.publish_acked(topic, "open", 2)
+        identifiers.append(c.expect("publish").pid)
+    permit(node)
+    await_suspended(node, "c", topic_filter)
+    go_offline(deploy, c)
+    return node, p, identifiers
+
+
+def test_a_permitted_exchange_of_qos_2_continues_after_a_reconnect(deploy):
+    node, p, identifiers = with_open_exchanges(deploy, "room/#", ["kept"])
+    c = connect(node)
+    assert c.connack.session_present
+    m = c.take()
+    assert (m.topic, m.pid, m.dup) == ("kept", identifiers[0], True)
+    c.expect_no_more_from(p, "kept")
+
+
+@pytest.mark.parametrize("ending", ["none", "stop", "kill9"])
+@pytest.mark.parametrize("topic_filter", ["room/#", "$share/g/room/#"], ids=["own", "shared"])
+def test_a_suspended_exchange_of_qos_2_frees_its_identifier(deploy, topic_filter, ending):
+    node, p, (suspended, permitted) = with_open_exchanges(deploy, topic_filter, ["room/a", "kept"])
+    for repeats in (True, False):
+        c = connect(node)
+        assert c.connack.session_present
+        assert c.expect("pubrel").pid == suspended
+        assert c.expect("publish").pid == permitted
+        if repeats:
+            go_offline(deploy, c)
+        if repeats and ending != "none":
+            p.publish_acked("nobody", retain=True)  # a sync
+            getattr(node, ending)()
+            p = Wire.open(node.start().port, "p", 5)
+    c.ack("pubcomp", suspended)
+    c.ack("pubrec", permitted)
+    assert c.expect("pubrel").pid == permitted
+    c.ack("pubcomp", permitted)
+    assert received(c, p, "kept") == []
+    permit(node, "room/#")
+    assert c.take().topic == "room/a"
+    assert received(c, p, "kept") == []
+
+
+def test_waiting_messages_count_as_queued(deploy):
+    node, c, p = suspend(deploy)
+    burst(p, numbered("room/a", 7))
+    assert received(c, p, "kept") == []
+    await_equal(lambda: queued(node), 7)
+    permit(node, "room/#")
+    assert len(received(c, p, "kept")) == 7
+    await_equal(lambda: queued(node), 0)
 
 
 def test_unsubscribe_ends_it(deploy):

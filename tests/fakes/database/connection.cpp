@@ -101,6 +101,13 @@ class database_connection::store final : public inbox::shared_store {
                     reply<std::vector<inbox::return_result>>) override {
     DUNLIN_INVARIANT(false);
   }
+  void find_suspensions(const inbox::suspension_row&, int32_t,
+                        reply<std::optional<std::vector<inbox::suspension_row>>> done) override {
+    done(std::vector<inbox::suspension_row>());
+  }
+  void mark_suspensions(const std::vector<inbox::suspension_row>&, reply<bool>) override {
+    DUNLIN_INVARIANT(false);
+  }
   void return_held(const inbox::absent_member& m, reply<int64_t> done) override {
     write(sessions, std::move(done), [m](tables& t, int32_t) { return t.return_held(m); });
   }

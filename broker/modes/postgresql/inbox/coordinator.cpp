@@ -5,6 +5,7 @@
 #include "broker/modes/postgresql/inbox/kept_messages.hpp"
 #include "broker/modes/postgresql/inbox/reader.hpp"
 #include "broker/modes/postgresql/inbox/subscriptions.hpp"
+#include "broker/modes/postgresql/inbox/suspension_review.hpp"
 #include "broker/modes/postgresql/inbox/writer/aside_writer.hpp"
 #include "broker/modes/postgresql/inbox/writer/writer.hpp"
 #include "runtime/carried.hpp"
@@ -42,7 +43,8 @@ coordinator::coordinator(caf::actor_config& c, node_context& n, service& s)
       reader_(std::make_unique<inbox::reader>(*this)),
       groups_(std::make_unique<inbox::groups>(*this)),
       kept_(std::make_unique<kept_messages>(*this)),
-      aside_(std::make_unique<aside_writer>(*this)) {}
+      aside_(std::make_unique<aside_writer>(*this)),
+      suspensions_(std::make_unique<suspension_review>(*this)) {}
 
 coordinator::~coordinator() = default;
 
@@ -106,6 +108,7 @@ void coordinator::tick() {
   subscriptions_->tick();
   claims_->tick();
   kept_->tick();
+  suspensions_->tick();
   writer_->tick();
   groups_->tick();
   reader_->tick();

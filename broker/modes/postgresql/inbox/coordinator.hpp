@@ -7,6 +7,7 @@
 //   groups/groups.hpp        messages of shared subscriptions to members that have room
 //   kept_messages.hpp        retained and delayed messages
 //   writer/aside_writer.hpp  messages that connected clients may not receive now
+//   suspension_review.hpp    which suspended subscriptions the roles permit again
 //
 // Each part has one call of a kind under way while the next batch collects. Sessions
 // (messages.hpp) and the store reach the parts through the mailbox, so everything from one sender
@@ -38,6 +39,7 @@ class groups;
 class kept_messages;
 class reader;
 class subscriptions;
+class suspension_review;
 class writer;
 
 struct coordinator_task {
@@ -130,6 +132,7 @@ class coordinator final : public pinned<coordinator_actor::base> {
   std::unique_ptr<inbox::groups> groups_;
   std::unique_ptr<kept_messages> kept_;
   std::unique_ptr<aside_writer> aside_;
+  std::unique_ptr<suspension_review> suspensions_;
   net::member_timer<&coordinator::tick> timer_{*this};
 };
 

@@ -369,9 +369,10 @@ size_t cursor::committed(const progress& done, const core::outgoing& to_client, 
 
 positions cursor::at_release(const core::outgoing& to_client) {
   const uint64_t acked = finished(to_client);
+  // A denied retransmission is released without a PUBREC, and must not be set aside twice.
   return {.next = next_,
           .acked = acked,
-          .released = has_pubrec_ ? released_mark(to_client) : reported_.released,
+          .released = has_pubrec_ || stored_ ? released_mark(to_client) : reported_.released,
           .sent = std::max({loaded_.sent, acked, stored_ ? to_client.end_sequence() : position()})};
 }
 

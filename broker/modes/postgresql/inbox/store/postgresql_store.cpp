@@ -14,6 +14,7 @@
 #include "broker/modes/postgresql/inbox/store/dividing_store.hpp"
 #include "broker/modes/postgresql/inbox/store/limit_parameters.hpp"
 #include "broker/modes/postgresql/inbox/store/postgresql_results.hpp"
+#include "broker/modes/postgresql/inbox/store/suspension_calls.hpp"
 
 namespace dunlin::inbox {
 namespace {
@@ -101,6 +102,13 @@ class postgresql_store : public shared_store {
   void set_aside(const std::vector<withheld_chunk>& all, reply<bool> done) override;
   void return_aside(const std::vector<return_request>& all,
                     reply<std::vector<return_result>> done) override;
+  void find_suspensions(const suspension_row& after, int32_t most,
+                        reply<std::optional<std::vector<suspension_row>>> done) override {
+    call_find_suspensions(session_reader(), after, most, std::move(done));
+  }
+  void mark_suspensions(const std::vector<suspension_row>& all, reply<bool> done) override {
+    call_mark_suspensions(db_.sessions(), all, std::move(done));
+  }
   void poll(poll_request r, reply<poll_result> done) override;
   void take(std::vector<take_request> all, queue_limits limits,
             reply<std::vector<take_result>> done) override;

@@ -328,6 +328,12 @@ struct return_result {
   uint64_t cut = 0, next = 0;  // where it has cut the inbox, and its end
   bool has_more = false;
 };
+// The placeholder of a subscription that is not shared (sql/functions/suspensions.sql).
+struct suspension_row {
+  key placeholder{}, session{};
+  std::string client_id = {}, user_name = {}, filter = {};
+  bool is_permitted = false;
+};
 struct fetch_request {
   int64_t queue = 0;
   uint64_t from = 0;   // the first position wanted
@@ -459,6 +465,11 @@ class shared_store {
   // It may serve only the first ones.
   virtual void return_aside(const std::vector<return_request>& all,
                             reply<std::vector<return_result>> done) = 0;
+  // Those that follow `after`. Nothing: the call has failed.
+  virtual void find_suspensions(const suspension_row& after, int32_t most,
+                                reply<std::optional<std::vector<suspension_row>>> done) = 0;
+  // Stores their `is_permitted`. False: the call has failed.
+  virtual void mark_suspensions(const std::vector<suspension_row>& all, reply<bool> done) = 0;
   virtual void poll(poll_request r, reply<poll_result> done) = 0;
   virtual void take(std::vector<take_request> all, queue_limits limits,
                     reply<std::vector<take_result>> done) = 0;

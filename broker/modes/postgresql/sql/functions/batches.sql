@@ -94,8 +94,8 @@ BEGIN
     WHERE t.id = ANY(ARRAY[ids[at]]);
 END $$;
 
--- Part of subscribe(). Stores the subscriptions that are not shared, and whose order does not matter
--- because they occur once. It only reads those that are unchanged. Returns the other elements.
+-- Part of subscribe(). Stores the subscriptions that are neither shared nor placeholders, and whose order
+-- does not matter because they occur once. It only reads those that are unchanged. Returns the other elements.
 CREATE FUNCTION subscribe_plain(keys uuid[], sessions uuid[], queues bigint[], option_sets int[],
                                 identifiers int[], filters bytea[], group_keys uuid[], routes uuid[],
                                 withheld_groups uuid[])
@@ -104,6 +104,7 @@ DECLARE others int[];
 BEGIN
   WITH u AS (
     SELECT at, group_keys[at] IS NULL AND withheld_groups[at] IS NULL AND option_sets[at] >= 0
+        AND NOT is_placeholder(filters[at])
         AND count(*) OVER (PARTITION BY sessions[at], keys[at]) = 1 AS is_plain
       FROM generate_series(1, cardinality(keys)) at),
   written AS (
@@ -135,7 +136,7 @@ BEGIN
         overflowed = counts[at] + CASE WHEN t.drops_queue = t.queue THEN t.overflowed ELSE 0 END,
         expired = CASE WHEN t.drops_queue = t.queue THEN t.expired ELSE 0 END
       FROM unnest(overflows) at
-      WHERE t.id = ANY(ARRAY[ids[at]]) AND t.node + 0 IS NULL
+      WHERE t.id = ANY(ARRAY[ids[at]]) AND t.node + 0 IS NULL AND NOT may_purge_early(t.flags)
         AND (t.messages - t.base_messages >= messages_max + exempts[at]
              OR t.bytes > 0 AND t.bytes - t.base_bytes >= least(bytes_max, rooms.offline)
              OR rooms.is_tight AND t.bytes - t.base_bytes + sizes[at] > rooms.offline)

@@ -125,7 +125,7 @@ DECLARE
   rooms queue_room := room_of_queues(limits.total_bytes_max, limits.incoming_bytes);
   connected_max bigint := least(limits.bytes_max, rooms.connected);
   offline_max bigint := least(limits.bytes_max, rooms.offline);
-  base_max bigint := CASE WHEN limits.space_max > 0 THEN 1::bigint << 60 ELSE 0 END; unpaced_ids uuid[];
+  base_max bigint := CASE WHEN limits.space_max > 0 THEN 1::bigint << 60 ELSE 0 END; unpaced int[];
   losers int := 0; loser bytea := int4send(0) || int4send(0);
   recently timestamptz := now() - limits.grace_ms * interval '1 ms';
 BEGIN
@@ -182,12 +182,12 @@ BEGIN
                  || int8send(c.claim), '') FILTER (WHERE c.has_grown),
       string_agg(int8send(c.queue), '') FILTER (WHERE c.has_grown AND c.is_long AND c.is_moving),
       array_agg(ids[at]) FILTER (WHERE counts[at] > 0 AND c.node IS NOT NULL AND (c.is_long OR NOT c.fits)),
-      array_agg(ids[at]) FILTER (WHERE counts[at] > 0 AND (c.is_unpaced OR NOT c.fits)),
+      array_agg(at) FILTER (WHERE counts[at] > 0 AND (c.is_unpaced OR NOT c.fits)),
       array_agg(at) FILTER (WHERE NOT c.fits),
       array_agg(at) FILTER (WHERE freed_messages[at] > 0),
       array_agg(at) FILTER (WHERE running IS NOT NULL),
       (SELECT string_agg(int4send(m.node) || int8send(m.id), '') FROM mailed m)
-    INTO counted, owned, crowded, long_ids, unpaced_ids, overflows, finished, written, mails FROM changed c;
+    INTO counted, owned, crowded, long_ids, unpaced, overflows, finished, written, mails FROM changed c;
   IF running IS NOT NULL AND cardinality(written) IS DISTINCT FROM cardinality(ids) THEN
     SELECT coalesce(string_agg(int8send(queues[at]), ''), '') INTO skipped
       FROM (SELECT generate_series(1, cardinality(ids)) EXCEPT SELECT unnest(written)) u(at)
@@ -199,8 +199,9 @@ BEGIN
       WHERE k.queue = ANY(ARRAY[queues[f.at]]) AND k.last > acked_from[f.at] AND k.last <= acks[f.at];
   END IF;
 
-  IF unpaced_ids IS NOT NULL AND limits.space_max > 0 THEN
-    PERFORM raise_bases(unpaced_ids, limits.space_max, limits.counts_spools);
+  IF unpaced IS NOT NULL THEN PERFORM limit_suspensions(unpaced, ids, counts, sizes, limits, offline_max); END IF;
+  IF unpaced IS NOT NULL AND limits.space_max > 0 THEN
+    PERFORM raise_bases(ARRAY(SELECT ids[at] FROM unnest(unpaced) at), limits.space_max, limits.counts_spools);
   END IF;
   IF cardinality(overflows) >= batch_sessions_min() AND NOT limits.drops_oldest THEN
     r := refuse_plain(overflows, ids, counts, exempts, sizes, limits.messages_max, limits.bytes_max, rooms);
@@ -209,6 +210,11 @@ BEGIN
   END IF;
   FOREACH i IN ARRAY coalesce(overflows, '{}') LOOP
     SELECT * INTO o FROM session WHERE id = ids[i];
+    IF o.node IS NULL AND may_purge_early(o.flags) AND NOT is_out_of_time() THEN
+      PERFORM append_and_purge(o, counts[i], packs[i], sizes[i], body_ids[body_numbers[i]], expiries[i],
+                               limits.messages_max, offline_max);
+      CONTINUE;
+    END IF;
     r := append_to_full(o, o.node IS NOT NULL, counts[i], packs[i], sizes[i],
                         body_ids[body_numbers[i]], expiries[i],
                         limits.messages_max + exempts[i]

@@ -109,6 +109,29 @@ EXCEPTION WHEN OTHERS THEN
   RETURN before;  -- a damaged chunk must not fail the release
 END $$;
 
+-- Whether append() may do the purge that the sweep has yet to do. Messages of a group that the session
+-- has left must return to it first, which needs the group's lock.
+CREATE FUNCTION may_purge_early(flags int) RETURNS bool LANGUAGE sql IMMUTABLE
+  AS $$ SELECT flags & (flag_awaits_purge() | flag_has_left_group()) = flag_awaits_purge() $$;
+
+-- Part of append(), for such a session if it is offline and has no room. The new chunk may also have
+-- messages of the lost subscription, so the queue takes all of it first. It exceeds its limits only once.
+CREATE FUNCTION append_and_purge(s session, wanted int, pack bytea, pack_size int, pack_body bigint,
+                                 pack_expires_ms bigint, messages_max bigint, bytes_max bigint)
+RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+  s.next := s.next + wanted; s.messages := s.messages + wanted; s.bytes := s.bytes + pack_size;
+  INSERT INTO chunk VALUES (s.queue, s.next, pack_expires_ms, wanted, pack_size, NULL, NULL, pack, pack_body);
+  PERFORM count_bytes(pack_size);
+  s := purge_inbox(s);
+  PERFORM write_queue(s);
+  IF s.messages - s.base_messages >= messages_max OR s.bytes - s.base_bytes >= bytes_max THEN
+    UPDATE session SET flags = flags & ~flag_awaits_purge() WHERE id = s.id;
+  END IF;
+END $$;
+
+COMMENT ON FUNCTION may_purge_early IS 'inherits';
+COMMENT ON FUNCTION append_and_purge IS 'inherits';
 COMMENT ON FUNCTION little_endian_int IS 'inherits';
 COMMENT ON FUNCTION read_delivery IS 'inherits';
 COMMENT ON FUNCTION matches_any IS 'inherits';

@@ -42,8 +42,9 @@ BEGIN
   END IF;
   FOR c IN SELECT keys[at] AS key, sessions[at] AS session, queues[at] AS queue, option_sets[at] AS options,
         identifiers[at] AS identifier, filters[at] AS filter, group_keys[at] AS group_key,
-        coalesce(routes[at], withheld_groups[at]) AS route, unsent_froms[at] AS unsent_from,
-        withheld_groups[at] AS withheld_group
+        coalesce(routes[at], withheld_groups[at],
+                 CASE WHEN is_placeholder(filters[at]) THEN mark_forbidden() END) AS route,
+        unsent_froms[at] AS unsent_from, withheld_groups[at] AS withheld_group
       FROM unnest(others) at LOOP
     IF c.options < 0 THEN
       DELETE FROM subscription WHERE key = c.key AND session = c.session;
