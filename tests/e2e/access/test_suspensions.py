@@ -166,10 +166,10 @@ def test_half_of_a_queue_ends_it_beside_a_permitted_subscription(deploy):
     assert received(c, p, "kept") == []
 
 
-def go_offline(deploy, c):
+def go_offline(deploy, c, client_id="c"):
     c.go_offline()
     if deploy.database:
-        owned = "SELECT count(node) FROM dunlin.session WHERE client_id = 'c'"
+        owned = f"SELECT count(node) FROM dunlin.session WHERE client_id = '{client_id}'"
         await_equal(lambda: deploy.database.sql(owned), "0")
 
 
@@ -191,6 +191,25 @@ def test_it_does_not_crowd_out_the_messages_of_an_offline_client(deploy, pace, q
     c = connect(node.start())
     assert not c.connack.session_present
     assert received(c, Wire.open(node.port, "p", 5), "kept") == sent[::5]
+
+
+def test_it_does_not_crowd_out_the_messages_of_an_offline_fleet(deploy):
+    """PostgreSQL appends to many queues in another way than to a few, and shares large messages."""
+    node = deploy.single({"access": rights("room/#"), "limits": {"queue_messages_max": 20}})
+    fleet = {f"c{i}": connect(node, f"c{i}") for i in range(12)}
+    for c in fleet.values():
+        assert [c.subscribe(f, 1) for f in ("room/#", "kept")] == [1, 1]
+    permit(node)
+    for name, c in fleet.items():
+        await_suspended(node, name, "room/#")
+        go_offline(deploy, c, name)
+    p = Wire.open(node.port, "p", 5)
+    sent = [("room/a" if n % 5 else "kept", f"{n:>5000}") for n in range(80)]
+    burst(p, sent)
+    fleet = [connect(node, name) for name in fleet]
+    p.publish_acked("kept", "end")
+    for c in fleet:
+        assert [(m.topic, m.payload.decode()) for m in before_end(c)] == sent[::5]
 
 
 def test_without_a_cap_an_offline_client_may_hold_half_of_its_share(deploy):
