@@ -124,14 +124,17 @@ def test_a_single_member_keeps_what_was_in_flight(
     c = join(node, "a", qos=qos)
     for topic, payload in numbered("jobs/1", 30):
         p.publish_acked(topic, payload, qos)
-    for _ in range(20):
-        c.expect("publish")  # never acknowledged
+    unacknowledged = [c.expect("publish").pid for _ in range(20)]
     permit(node, permissions(mistake))
     if not mistake:
         assert c.expect_closed()[-1].reason == 0x87
     else:
         await_suspended(node, "a", GROUP)
         c = connect(node, "a")
+        assert c.connack.session_present
+        for pid in unacknowledged if qos == 2 else []:
+            assert c.expect("pubrel").pid == pid
+            c.ack("pubcomp", pid)
         expect_no_job(c, p)
         c.go_offline()
     permit(node, permissions())
