@@ -63,7 +63,7 @@ api::task<> database_status::watch(api::provider& p) {
 
 // -- totals -------------------------------------------------------------------
 
-// The reporter counts until a whole count has followed the last write, and the others read each one.
+// The reporter counts until a whole count has followed the last write. The others read each count.
 // One node prunes the routes every ten seconds, so changes without a lane are counted then.
 bool database_status::needs_census() {
   using postgresql::due_work;
