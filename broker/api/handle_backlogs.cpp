@@ -7,15 +7,20 @@
 namespace dunlin::api {
 namespace {
 
+std::optional<uint64_t> expires_in_s(const rules::topic_status& t) {
+  if (t.retention_s == 0) return std::nullopt;
+  return t.retention_s - std::min(t.retention_s, t.unread_age_s);
+}
+
 std::vector<operate::receiver_backlog> unread_of(const std::vector<rules::topic_status>& topics) {
   std::vector<operate::receiver_backlog> all;
   for (const rules::topic_status& t : topics)
-    if (t.unread > 0 && t.retention_s > 0)
+    if (t.unread > 0)
       all.push_back({.of = operate::receiver_backlog::kind::queue,
                      .name = t.name,
                      .length = {t.unread, t.bytes / t.messages * t.unread},
                      .oldest_age_s = t.unread_age_s,
-                     .expires_in_s = t.retention_s - std::min(t.retention_s, t.unread_age_s),
+                     .expires_in_s = expires_in_s(t),
                      .lifetime_s = t.retention_s,
                      .dropped = t.expired});
   return all;

@@ -259,7 +259,7 @@ void add_backlog_troubles(const Backlogs& all, Troubles& to) {
           remedy + ", or give it more room");
     else if (b.warning() == "expiring" && b.kind() == "queue")
       add(to, "backlogs", "the embedded queue will delete unread messages of " + b.name(),
-          "start their consumer, or raise embedded_queue.retention_s and restart the node");
+          "start their consumer. If embedded_queue.retention_s is set, raise or remove it");
     else if (b.warning() == "expiring")
       add(to, "backlogs", "the session of " + b.name() + " will expire with a long queue",
           "connect the client before its deadline");

@@ -52,7 +52,7 @@ bool same(const Message& a, const Message& b, const FieldDescriptor& f) {
 bool is_presence_significant(const std::string& key) {
   return key == "limits.queue_messages_max" || key == "limits.queue_bytes_max" ||
          key == "store.postgresql.bytes_max" || key == "store.postgresql.batch_interval_ms" ||
-         key == "access.jwt.acl_claim";
+         key == "access.jwt.acl_claim" || key == "embedded_queue.retention_s";
 }
 
 class comparison {

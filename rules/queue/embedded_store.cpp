@@ -183,7 +183,7 @@ absl::Status embedded_store::make_room(const std::string& topic, topic_state& t,
     if (done == UINT64_MAX)
       drop_old(topic, t, end, now);  // what groups that are away have kept
     else if (end > first)
-      drop_before(topic, t, end);
+      drop_counted(topic, t, end);
     if (t.first == first) return full(topic, t);
   }
   return absl::OkStatus();
@@ -237,8 +237,8 @@ void embedded_store::clean_up(time_point now) {
   const auto idle_since = now - std::chrono::seconds(limits_.group_expiry_s());
   for (auto& [topic, t] : topics_) {
     uint64_t end = t.next;
-    for (const auto& [name, g] : t.groups)  // a full disk counts as a full topic
-      if (keeps_unread(g) && (!g.away || db_.has_room())) end = std::min(end, g.low);
+    for (const auto& [name, g] : t.groups)
+      if (keeps_unread(g)) end = std::min(end, g.low);
     drop_old(topic, t, end, now);
     std::vector<std::string> forgotten;
     for (auto& [name, g] : t.groups) {
@@ -271,7 +271,10 @@ void embedded_store::drop_old(const std::string& topic, topic_state& t, uint64_t
   }
   if (!at.it->status().ok())
     db_.read_error("cannot be read", at.it->status()).IgnoreError();  // it is repaired next
-  if (before == t.first) return;
+  if (before != t.first) drop_counted(topic, t, before);
+}
+
+void embedded_store::drop_counted(const std::string& topic, topic_state& t, uint64_t before) {
   const auto lost = unread(t, before);
   t.expired += lost;
   expired_unlogged_ += lost;

@@ -123,6 +123,7 @@ class embedded_store {
   absl::Status full(const std::string& topic, const topic_state& t) const;
   void drop_before(const std::string& topic, topic_state& t, uint64_t before);
   void drop_old(const std::string& topic, topic_state& t, uint64_t end, time_point now);
+  void drop_counted(const std::string& topic, topic_state& t, uint64_t before);  // if unread
   uint64_t unread(const topic_state& t, uint64_t before) const;
   // Whether the group's unread messages outlast the retention. A configured one has no exception.
   bool keeps_unread(const group_state& g) const {

@@ -70,7 +70,7 @@ std::vector<topic_status> embedded_store::describe(time_point now) const {
     to.unread = unread;
     to.unread_age_s = static_cast<uint64_t>(std::max<int64_t>(age_ms, 0)) / 1000;
     for (const auto& [name, g] : t.groups)
-      if (!g.away)
+      if (!g.away || (keeps_unread(g) && g.low < t.next))
         to.groups.push_back({.name = name,
                              .lag = t.next - g.low - g.acked.size(),
                              .delivered = g.out.size(),

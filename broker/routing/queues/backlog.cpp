@@ -276,7 +276,8 @@ backlog::result backlog::take_changes(const core::long_queue::page_changes& c, c
   t.*why += c.erased.size();
   names unread = c.dropped_before;
   for (const core::long_queue::name& n : c.erased) {
-    if (n.share) node_.share_drops.add(n.share, 1);
+    // A group's queue counts its expired messages from the tally.
+    if (n.share && why != &core::tally::expired) node_.share_drops.add(n.share, 1);
     unread.push_back(n);
   }
   // A page that has left this backlog may be open for another one.

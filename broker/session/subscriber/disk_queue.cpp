@@ -302,7 +302,7 @@ bool disk_queue::take(core::delivery& d, const core::outgoing::limits& l, uint64
   // Otherwise the message leaves the memory before its publisher hears of it.
   const bool no_memory = rest_ && rest_->waiting().bytes_in_memory() + size > l.memory_max &&
                          session_.storage().refuses_messages();
-  uint64_t core::tally::*end = nullptr;
+  uint64_t core::tally::* end = nullptr;
   if (d.msg->expired(now_ms))
     end = &core::tally::expired;
   else if (!d.exempt && (full || no_memory))
@@ -387,7 +387,14 @@ void disk_queue::refill() {
   if (most == 0) return;
   const size_t parts = returned(rest_).size();
   core::tally t;
-  give(front().read(most, t), t);
+  backlog::result found;
+  // If all messages of a read are dropped, nothing would cause the next one.
+  for (uint64_t before = UINT64_MAX;
+       found.messages.empty() && front().length().messages < before;) {
+    before = front().length().messages;
+    found = front().read(most, t);
+  }
+  give(std::move(found), t);
   end_if_empty();
   if (rest_ && returned(rest_).size() < parts) refill();
 }

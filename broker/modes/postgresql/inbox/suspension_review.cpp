@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "broker/modes/postgresql/inbox/subscriptions.hpp"
 #include "broker/session/connect/changed_rights.hpp"
 
 namespace dunlin::inbox {
@@ -14,7 +15,7 @@ void suspension_review::tick() {
     return;
   rights_version_ = version;
   is_running_ = true;
-  read_page({});
+  co_.subscriptions().when_written([this] { read_page({}); });
 }
 
 void suspension_review::read_page(const suspension_row& after) {
@@ -30,6 +31,7 @@ void suspension_review::check(std::vector<suspension_row> page) {
   const suspension_row last = page.back();
   std::vector<suspension_row> changed;
   for (suspension_row& r : page) {
+    if (r.filter.empty()) continue;  // the end of the page
     const bool is_permitted =
         is_permitted_again(co_.node().in_force(), {r.client_id, r.user_name}, r.filter);
     if (std::exchange(r.is_permitted, is_permitted) != is_permitted)

@@ -19,7 +19,7 @@ class suspension_review {
   void tick();
 
  private:
-  static constexpr int32_t page_rows = 1000;
+  static constexpr int32_t page_rows = 4000;
   static constexpr uint64_t retry_ms = 10'000;
 
   void read_page(const suspension_row& after);

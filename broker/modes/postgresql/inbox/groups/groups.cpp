@@ -170,10 +170,11 @@ void groups::flush() {
 
 void groups::taken(const std::vector<take_request>& requests,
                    const std::vector<take_result>& results) {
-  bool dealt = false;
+  bool wakes_others = false;
   for (size_t i = 0; i < requests.size(); ++i) {
     const take_request& r = requests[i];
-    dealt = dealt || results[i].dealt;
+    const bool has_left = results[i].next == 0;  // so it could not use its turn
+    wakes_others = wakes_others || results[i].dealt || has_left;
     const auto m = members_.find(r.member.queue);
     if (m == members_.end() || m->second.of.claim != r.member.claim) continue;
     m->second.next = results[i].next;
@@ -190,7 +191,7 @@ void groups::taken(const std::vector<take_request>& requests,
     if (last < results[i].next)
       co_.reader().announce({.queue = r.member.queue, .last = results[i].next});
   }
-  if (dealt) wake_all_nodes();
+  if (wakes_others) wake_all_nodes();
 }
 
 }  // namespace dunlin::inbox

@@ -475,7 +475,8 @@ class shared_store {
   // It may serve only the first ones.
   virtual void return_aside(const std::vector<return_request>& all,
                             reply<std::vector<return_result>> done) = 0;
-  // Those that follow `after`. Nothing: the call has failed.
+  // Those among the `most` subscriptions after `after`, and the last of these without its filter.
+  // Nothing: the call has failed.
   virtual void find_suspensions(const suspension_row& after, int32_t most,
                                 reply<std::optional<std::vector<suspension_row>>> done) = 0;
   // Stores their `is_permitted`. False: the call has failed.

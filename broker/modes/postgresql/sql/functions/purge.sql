@@ -125,7 +125,7 @@ BEGIN
   PERFORM count_bytes(pack_size);
   s := purge_inbox(s);
   PERFORM write_queue(s);
-  IF s.messages - s.base_messages >= messages_max OR s.bytes - s.base_bytes >= bytes_max THEN
+  IF NOT is_out_of_time() AND (s.messages - s.base_messages >= messages_max OR s.bytes - s.base_bytes >= bytes_max) THEN
     UPDATE session SET flags = flags & ~flag_awaits_purge() WHERE id = s.id;
   END IF;
 END $$;

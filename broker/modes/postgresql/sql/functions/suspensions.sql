@@ -20,18 +20,23 @@ CREATE FUNCTION suspended_until_ms(placeholder bytea) RETURNS bigint LANGUAGE sq
 CREATE FUNCTION suspended_filter(placeholder bytea) RETURNS bytea LANGUAGE sql IMMUTABLE
   AS $$ SELECT substr(placeholder, 11 + position('/'::bytea IN substr(placeholder, 11))) $$;
 
--- The next placeholders in the order of their primary key.
+-- The placeholders among the next `most` subscriptions, in the order of the primary key. A last row
+-- without a filter says where the next call begins.
 CREATE FUNCTION find_suspensions(after_key uuid, after_session uuid, most int)
 RETURNS TABLE(key uuid, session uuid, client_id bytea, user_name bytea, filter bytea, is_permitted bool)
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_hashjoin = off SET enable_mergejoin = off AS $$
 BEGIN
-  RETURN QUERY SELECT p.key, p.session, s.client_id, coalesce(s.user_name, ''), suspended_filter(p.filter),
-      p.route = mark_permitted()
-    FROM (SELECT * FROM (SELECT * FROM subscription b WHERE b.route IN (mark_forbidden(), mark_permitted())
-                         OFFSET 0) b  -- or the planner might walk all subscriptions in that order
-          WHERE (b.key, b.session) > (after_key, after_session) ORDER BY b.key, b.session LIMIT most) p
-      JOIN session s ON s.id = ANY(ARRAY[p.session])
-    ORDER BY p.key, p.session;
+  IF NOT EXISTS (SELECT FROM subscription b WHERE b.route IN (mark_forbidden(), mark_permitted())) THEN RETURN; END IF;
+  RETURN QUERY WITH slice AS MATERIALIZED (
+      SELECT * FROM subscription b WHERE (b.key, b.session) > (after_key, after_session)
+        ORDER BY b.key, b.session LIMIT most)
+    SELECT p.key, p.session, s.client_id, coalesce(s.user_name, ''), suspended_filter(p.filter),
+        p.route = mark_permitted()
+      FROM slice p JOIN session s ON s.id = ANY(ARRAY[p.session])
+      WHERE p.route IN (mark_forbidden(), mark_permitted())
+    UNION ALL (SELECT p.key, p.session, ''::bytea, ''::bytea, ''::bytea, false FROM slice p
+                 ORDER BY p.key DESC, p.session DESC LIMIT 1)
+    ORDER BY 1, 2;
 END $$;
 
 -- It waits for no row: whoever has locked one deletes it, or marks it too.
