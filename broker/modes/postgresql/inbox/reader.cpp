@@ -1,6 +1,7 @@
 #include "broker/modes/postgresql/inbox/reader.hpp"
 
 #include <algorithm>
+#include <utility>
 
 #include "broker/modes/postgresql/inbox/claims/claims.hpp"
 #include "broker/modes/postgresql/inbox/groups/groups.hpp"
@@ -62,7 +63,7 @@ void reader::mail_deleted(const std::vector<int64_t>& ids) {
 // A node that cannot poke this one has only the mail. The heartbeat reports what a poke has missed,
 // except for the messages of groups.
 void reader::tick() {
-  if (co_.node().inboxes->reachable_peers + 1 < co_.live_nodes()) return poll_soon();
+  if (std::cmp_less(co_.node().inboxes->reachable_peers + 1, co_.live_nodes())) return poll_soon();
   if (co_.home().now_ms() < next_poll_ms_) return;
   if (co_.view().due.mail || !co_.groups().to_poll().empty()) poll_soon();
 }
