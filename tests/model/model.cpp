@@ -416,12 +416,16 @@ void server::pump(const std::string& client, session& s) {
 
 // Sends the messages in flight again, in order and within the client's window, then the queue.
 void server::resend(const std::string& client, session& s) {
-  std::erase_if(s.in_flight,
-                [&](const flight& f) { return !f.sent && !f.pubrec_came && is_withheld(s, f.c); });
+  // The client may have such a message, so a PUBREL has to free its packet identifier.
+  const auto is_denied_at_qos2 = [&](const copy& c) { return c.qos == 2 && !may_receive(c.topic); };
+  std::erase_if(s.in_flight, [&](const flight& f) {
+    return !f.sent && !f.pubrec_came && is_withheld(s, f.c) && !is_denied_at_qos2(f.c);
+  });
   size_t on_the_way = 0;
   for (auto& f : s.in_flight) {
     if (++on_the_way > s.how.receive_max) return;
     if (std::exchange(f.sent, true)) continue;
+    f.pubrec_came = f.pubrec_came || is_denied_at_qos2(f.c);
     copy c = f.c;
     c.dup = !f.pubrec_came;
     c.released = f.pubrec_came;
