@@ -134,8 +134,8 @@ class spool {
   virtual void append(const std::string& rule, spool_entry entry, bool durable, done answer) = 0;
   // Only a shared spool has the next three. The first is an append that is not durable. If `answer`
   // has no error, `committed` reports the entry's write, unless the entry is removed before that.
-  virtual void hold(const std::string& /*rule*/, spool_entry, done /*answer*/, done /*committed*/) {
-  }
+  virtual void hold(const std::string& /*rule*/, spool_entry&&, done&& /*answer*/,
+                    done&& /*committed*/) {}
   // Writes the rule's entries that are not durable now, instead of after spool_hold_ms.
   virtual void write_held(const std::string& /*rule*/) {}
   // Whether a crash could leave entries of the rule behind, also ones whose removal is under way.

@@ -482,7 +482,8 @@ void limit_suspensions(client_host& s, std::vector<core::delivery>& arriving, co
   for (const core::delivery& d : arriving)
     if (d.qos > 0 || s.node().limits().queue_qos0()) more += {1, d.msg->footprint()};
   // This spares most sessions the search of their subscriptions.
-  if (!(queue_length(s) += more).exceeds(queue_capacity(s) / 16)) return;
+  const core::amount length = queue_length(s) += more;
+  if (!length.exceeds(queue_capacity(s) / 16)) return;
   end_due_suspensions(s, more);
   if (s.connects().out_of_step()) drop_unwanted_arrivals(s, arriving, t);
 }

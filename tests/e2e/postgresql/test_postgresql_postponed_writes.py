@@ -43,7 +43,8 @@ def node(request, database, make_node, hook):
 
 
 def written(database, payload):
-    return int(database.sql(f"SELECT count(*) FROM public.written WHERE records LIKE '%{payload}%'"))
+    count = f"SELECT count(*) FROM public.written WHERE records LIKE '%{payload}%'"
+    return int(database.sql(count))
 
 
 def attempts(hook, payload):

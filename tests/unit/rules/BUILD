@@ -6,6 +6,7 @@ dunlin_library(
     name = "disk_use",
     testonly = True,
     hdrs = ["disk_use.hpp"],
+    deps = ["//tests/fakes:random"],
 )
 
 dunlin_library(

@@ -8,10 +8,12 @@
 #include <string>
 #include <thread>
 
+#include "tests/fakes/random.hpp"
+
 namespace dunlin::rules {
 
 inline std::string incompressible(size_t bytes) {
-  static std::minstd_rand random;
+  static std::mt19937_64 random(fakes::seeded_random::pick());
   std::string text(bytes, ' ');
   for (char& c : text) c = static_cast<char>(random() >> 8);
   return text;

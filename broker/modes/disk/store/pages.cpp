@@ -402,7 +402,7 @@ void pages::rewrite(uint64_t page, segments& log, std::vector<change>& out) {
   for (const auto& [piece, entries] : by_piece) {
     uint64_t needed = 0;
     for (const stored* s : entries) needed += s->bytes;
-    if (needed * (left[piece].parts + 1) > left[piece].bytes / 4 * 3)
+    if (needed * (left[piece].parts + 1) > uint64_t{left[piece].bytes} / 4 * 3)
       kept.insert(left.extract(piece));
     else
       moved.insert(moved.end(), entries.begin(), entries.end());

@@ -123,8 +123,8 @@ void database_spool::append(const std::string& rule, rules::spool_entry entry, b
   add_entry({.rule = rule, .entry = std::move(entry), .answer = std::move(answer)}, durable);
 }
 
-void database_spool::hold(const std::string& rule, rules::spool_entry entry, done answer,
-                          done committed) {
+void database_spool::hold(const std::string& rule, rules::spool_entry&& entry, done&& answer,
+                          done&& committed) {
   add_entry({.rule = rule,
              .entry = std::move(entry),
              .answer = std::move(answer),

@@ -45,8 +45,8 @@ class database_spool final : public rules::spool {
   // Refused while the database has store.postgresql.bytes_max.
   void append(const std::string& rule, rules::spool_entry entry, bool durable,
               done answer) override;
-  void hold(const std::string& rule, rules::spool_entry entry, done answer,
-            done committed) override;
+  void hold(const std::string& rule, rules::spool_entry&& entry, done&& answer,
+            done&& committed) override;
   void write_held(const std::string& rule) override;
   bool has_written_entries(const std::string& rule) const override;
   void remove(const std::string& rule, uint64_t before, uint64_t next_message) override;

@@ -5,6 +5,7 @@
 #include <set>
 
 #include "rules/outbound/core.hpp"
+#include "tests/fakes/random.hpp"
 #include "tests/unit/rules/outbound/outbound_world.hpp"
 
 namespace dunlin::rules {
@@ -69,7 +70,7 @@ struct timed_rule {
   }
 
   // Calls follow each other, as in a lane.
-  void write(std::function<void()> then) {
+  void write(const std::function<void()>& then) {
     ++commits;
     database_free_at = std::max(database_free_at, at) + commit;
     events.emplace(database_free_at, [this, entries = std::exchange(held, {}), then] {
@@ -122,7 +123,7 @@ struct timed_rule {
   outcome response = outcome::ok;
   outbound_core core;
   time_point at = time_point{} + 1h, database_free_at;
-  std::mt19937 random{1};
+  std::mt19937_64 random{fakes::seeded_random::pick()};
   std::multimap<time_point, std::function<void()>> events;
   std::function<void()> on_answer = [] {};
   std::vector<spool_entry> held;
