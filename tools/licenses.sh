@@ -48,4 +48,4 @@ grep -oE '^[^:,]+(:[a-z0-9]+)?' <<<"$owned" | sort -u | xargs dpkg-query --show 
 for file in /usr/share/common-licenses/*; do
   if grep -qrE "common-licenses/${file##*/}\.?([^-.[:alnum:]]|$)" "$to"; then cp -L "$file" "$to/common-licenses/"; fi
 done
-find "$to" -type f -size +200k ! -name '*.gz' -exec gzip -9nf {} + # Boost's has 2 MB
+find "$to" -maxdepth 1 -type f -size +30k ! -name '*.gz' ! -name gcc -exec gzip -9nf {} + # Boost's has 2 MB
