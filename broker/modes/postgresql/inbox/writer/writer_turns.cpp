@@ -32,11 +32,8 @@ std::optional<int64_t> affinity_of(const node_context& n, std::string_view group
 
 // Each node learns from its own append that a queue lags. So one append of every node has to fit
 // into the second half of the queue.
-append_builder::share share_of_call(uint64_t messages_max, uint64_t bytes_max,
-                                    const cluster_view& view) {
+append_builder::share share_of_call(uint64_t messages_max, uint64_t bytes_max, uint64_t nodes) {
   constexpr uint64_t messages_min = 16;
-  const auto nodes =
-      static_cast<uint64_t>(std::ranges::count(view.nodes, false, &postgresql::node_row::expelled));
   const uint64_t parts = 2 * (nodes + 1);
   return {std::max(messages_max / parts, messages_min), bytes_max / parts};
 }
@@ -80,10 +77,10 @@ void writer::note_next_message(source& s) {
 
 std::vector<writer::job> writer::take_turns(append_builder& b) {
   const queue_limits l = limits_within_room();
-  const auto group_share = share_of_call(l.messages_max, l.bytes_max, co_.view());
+  const auto group_share = share_of_call(l.messages_max, l.bytes_max, co_.live_nodes());
   const auto session_share =
       l.drops_oldest ? group_share
-                     : share_of_call(l.messages_max + l.window_max, l.bytes_max, co_.view());
+                     : share_of_call(l.messages_max + l.window_max, l.bytes_max, co_.live_nodes());
   std::vector<job> complete;
   const auto take = [&](source& s, bool has_rows) {
     turn t{b,
@@ -224,7 +221,7 @@ writer::passage writer::may_add(const job& j, const publish_item& item, const su
   append_builder::share most = is_group ? t.group_share : t.session_share;
   if (is_group && !t.limits.groups.empty()) {
     const core::amount capacity = t.limits.of_group(s.group);
-    most = share_of_call(capacity.messages, capacity.bytes, co_.view());
+    most = share_of_call(capacity.messages, capacity.bytes, co_.live_nodes());
   }
   if (!lacks_row && !ends_slice && t.call.bytes() < t.bytes_end &&
       !t.call.is_complete(s.queue, most)) {
