@@ -401,13 +401,9 @@ void disk_spool::impl::erase(remove_op& op, rocksdb::WriteBatch& batch) {
 // Whole files of removed entries go at once, without a compaction. The rest of a backlog goes when
 // its deletions are in a table.
 void disk_spool::impl::reclaim(rule_log& log) {
-  constexpr uint64_t backlog_bytes_min = 16 << 20;
-  constexpr std::chrono::seconds flush_interval{10};  // steady traffic drains it all the time
-  if (log.low >= log.next && clock::now() >= log.flush_at &&
-      log.bytes_total >= std::exchange(log.empty_at, log.bytes_total) + backlog_bytes_min) {
-    log.flush_at = clock::now() + flush_interval;
-    db.begin_flush();
-  }
+  if (log.low >= log.next &&
+      db.is_worth_a_flush(log.bytes_total - std::exchange(log.empty_at, log.bytes_total)))
+    db.flush_soon();
   if (log.low - log.reclaimed < reclaim_entries) return;
   auto first = spool_key(log.rule, log.reclaimed), last = spool_key(log.rule, log.low);
   rocksdb::Slice begin{first}, end{last};

@@ -204,11 +204,11 @@ void embedded_store::drop_before(const std::string& topic, topic_state& t, uint6
       t.bytes = t.bytes_total - decode_head(left.it->value().ToStringView()).bytes_before;
   }
   // RocksDB compacts a table with many single deletions at once, but none with only a range.
-  constexpr uint64_t freed_bytes_min = 16 << 20, single_deletions = 256;
-  if (bytes >= 2 * t.bytes + freed_bytes_min) {
+  constexpr uint64_t single_deletions = 256;
+  if (bytes > 2 * t.bytes && db_.is_worth_a_flush(bytes - 2 * t.bytes)) {
     for (uint64_t n = first; n < std::min(before, first + single_deletions); ++n)
       batch_.Delete(db_.family(messages_family), message_key(topic, n));
-    frees_much_ = true;
+    db_.flush_soon();
   }
   for (auto& [name, g] : t.groups) {
     if (g.low >= before) continue;
@@ -507,7 +507,6 @@ absl::Status embedded_store::commit(bool durable) {
   if (auto s = db_.recover(); !s.ok()) return s;
   auto s = db_.write(batch_, durable);
   if (s.ok()) batch_.Clear();
-  if (s.ok() && std::exchange(frees_much_, false)) db_.begin_flush();
   return s;
 }
 

@@ -152,7 +152,6 @@ class embedded_store {
   receipts receipts_;
   std::map<std::string, topic_state, std::less<>> topics_;
   rocksdb::WriteBatch batch_;
-  bool frees_much_ = false;  // the batch
   // The queue's clock goes on from the newest message and only while the node runs, so steps of the
   // wall clock make no message older.
   time_point opened_;

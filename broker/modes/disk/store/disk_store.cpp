@@ -162,9 +162,6 @@ class disk_store final : public node_store {
   bool has_paged_format_ = false;  // the file `format` says so
   uint64_t freed_bytes_ = 0;       // by pages, since the last flush
   uint64_t peak_bytes_ = 0;        // of pages and the log, likewise
-  // Steady traffic frees bytes of the log all the time, but does not shrink it by so much.
-  uint64_t shrunk_bytes_min_ = 0;
-  clock::time_point flush_at_;
   bool has_repair_note_ = false;  // it stays until the effect of the repair is on the disk
   std::vector<uncommitted> uncommitted_;
   clock::time_point postponed_until_;  // at most
@@ -207,7 +204,6 @@ absl::Status disk_store::open(bool was_repaired) {
   const int64_t offset_ms = ledger::time_at_start(alive, wall_ms_()) - broker_ms();
   ledger_.emplace(offset_ms, reader_of(db_, offset_ms, last_read_),
                   storage::share_of_volume(path_, 32, segments::waste_bytes_max));
-  shrunk_bytes_min_ = storage::share_of_volume(path_, 256, 16 << 20);
   if (auto s = load(family::meta); !s.ok()) return s;
   auto queues = std::async(std::launch::async, [this] { return load(family::segments); });
   for (const family f : {family::sessions, kept_family, messages_family})
@@ -364,16 +360,13 @@ clock::time_point disk_store::handle(std::vector<item>& items) {
                                             : wake;
 }
 
-// Deleted messages keep their space until the deletions are in a table, which RocksDB compacts.
+// Steady traffic frees bytes of the log all the time, but does not shrink it by much.
 void disk_store::free_space() {
   constexpr uint64_t freed_bytes_min = 1 << 20;
-  constexpr std::chrono::seconds flush_interval{10};
-  const bool is_worth_it =
-      freed_bytes_ >= freed_bytes_min || count_.disk_bytes + shrunk_bytes_min_ <= peak_bytes_;
-  if (!is_worth_it || clock::now() < flush_at_ || !db_.fault().ok()) return;
+  const uint64_t shrunk_bytes = peak_bytes_ - std::min<uint64_t>(peak_bytes_, count_.disk_bytes);
+  if (freed_bytes_ < freed_bytes_min && !db_.is_worth_a_flush(shrunk_bytes)) return;
   freed_bytes_ = peak_bytes_ = 0;
-  flush_at_ = clock::now() + flush_interval;
-  db_.begin_flush();
+  db_.flush_soon();
 }
 
 // Before the first page is written. If this fails, older versions refuse the ledger's own format.
