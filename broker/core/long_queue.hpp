@@ -162,9 +162,13 @@ class long_queue {
   page_changes take_opened(std::vector<std::vector<stored>> lists);
   // The first page with a number above `after`, among the first `messages`. 0: none.
   uint64_t page_to_filter(uint64_t after, size_t messages);
-  // The answer: the page's entries. It keeps those for whose index `stays` returns true.
+  // Likewise for this page. False: the queue does not have it.
+  bool ask_to_filter(uint64_t page);
+  // The answer: the page's entries. It keeps those for whose index `stays` returns true. A position
+  // from `counted_max` on may be reported too low, but not below that.
   page_changes take_filtered(const std::vector<stored>& entries,
-                             const std::function<bool(size_t)>& stays);
+                             const std::function<bool(size_t)>& stays,
+                             size_t counted_max = SIZE_MAX);
 
   // -- removing from the middle --
   // The numbers of those of the first `messages` that are on the disk alone and in no page, divided
@@ -192,6 +196,7 @@ class long_queue {
   void add_shared(uint32_t share, const amount& a);
   void forget_shared(uint32_t share, const amount& a);
   name drop_first();  // message or page
+  size_t find_page(uint64_t page);
   size_t extensible_page(uint32_t share, size_t kept) const;
   size_t compare(const stored& page, const std::vector<stored>& entries, size_t position,
                  page_changes& c);
@@ -205,6 +210,7 @@ class long_queue {
   uint32_t asked_ = 0;    // how many messages that was
   std::vector<uint64_t> asked_pages_;
   size_t asked_pages_end_ = 0;   // in stored_, at most
+  size_t last_found_ = 0;        // in stored_, by find_page()
   uint64_t shortened_page_ = 0;  // the store has more messages in it
   // Numbers in the log: of all that add() has got, and see set_highest_in_front().
   uint64_t highest_ = 0, highest_in_front_ = 0;

@@ -77,6 +77,12 @@ core::amount whole_length(backlog* b) {
   return sum;
 }
 
+void count_for_groups(session_base& s, const std::vector<core::long_queue::name>& dropped) {
+  for (const core::long_queue::name& n : dropped)
+    if (n.share)
+      s.node().share_drops.add(n.share, std::max<uint64_t>(core::messages_of(n.number), 1));
+}
+
 struct room {
   size_t messages = 0;
   uint64_t bytes = 0;
@@ -194,9 +200,7 @@ void disk_queue::end() {
 
 void disk_queue::write() {
   for (const auto& part : returned(rest_)) part->write();
-  for (const core::long_queue::name& n : rest_->write())
-    if (n.share)
-      session_.node().share_drops.add(n.share, std::max<uint64_t>(core::messages_of(n.number), 1));
+  count_for_groups(session_, rest_->write());
 }
 
 void disk_queue::end_if_empty() {
@@ -406,6 +410,7 @@ void disk_queue::give(backlog::result r, core::tally& t) {
     const bool again = i < r.maybe_sent && !r.messages[i].share && to.queued_messages() == 0;
     to.restore(std::move(r.messages[i]), core::outgoing::stage::published, again);
   }
+  count_for_groups(session_, r.erased);
   if (r.unreadable > 0)
     log::error("messages_unreadable",
                {{"client_id", session_.client_id()}, {"messages", r.unreadable}});

@@ -286,6 +286,7 @@ void disk_store::look_at_room() {
   // second reserve, and take only a part of the rest at once.
   const uint64_t spare = disk.available - std::min<uint64_t>(disk.available, 2 * reserve);
   ledger_->set_room_for_pages(spare / 8);
+  count_.paging_waits = spare == 0 && ledger_->pages().has_unwritten();
   bytes_max_ = most;
   const uint64_t usable = count_.waiting_bytes + disk.available;
   space_max_ = std::clamp<uint64_t>(usable - std::min(usable, reserve), 1, most);
