@@ -1,6 +1,8 @@
 #include "broker/session/subscriber/disk_queue.hpp"
 
 #include <algorithm>
+#include <atomic>
+#include <optional>
 #include <utility>
 
 #include "base/log.hpp"
@@ -40,8 +42,18 @@ class recent_acks {
   double count_ = 0;
 };
 
+// Counts the sessions that read a backlog for a connected client. Like the message memory that they
+// share, it is one for the process.
+struct backlog_reader {
+  backlog_reader() { ++count; }
+  backlog_reader(const backlog_reader&) = delete;
+  ~backlog_reader() { --count; }
+  static inline std::atomic<size_t> count{0};
+};
+
 struct session_backlog : backlog {
   using backlog::backlog;
+  std::optional<backlog_reader> reader;
   recent_acks acks;
   net::member_timer<&backlog::wake_owner> lacks_memory{*this};
   std::vector<std::function<void()>> when_empty;
@@ -108,29 +120,36 @@ std::vector<mqtt::message_ptr> stored_messages_of(const core::outgoing& o) {
   return all;
 }
 
+// How many messages the session has in its queue, and optionally in flight, up to `most` > 0.
 // Loans do not count: a busy group replaces each one, and the backlog would never be read.
-bool has_queued(session_base& s, size_t messages) {
+size_t own_messages(session_base& s, bool with_in_flight, size_t most) {
   const core::outgoing& o = s.state().to_client;
-  if (o.queued_messages() < messages) return false;
-  if (!s.state().shares() || !s.node().queues || s.node().queues->is_empty()) return true;
-  o.for_each_from(o.end_sequence() - o.first_sequence(), [&](const core::delivery& d, auto, bool) {
-    return core::is_loan(d.share) || --messages > 0;
-  });
-  return messages == 0;
+  if (!s.state().shares() || !s.node().queues || s.node().queues->is_empty())
+    return std::min<size_t>(most, o.queued_messages() + (with_in_flight ? o.in_flight() : 0));
+  size_t own = 0;
+  o.for_each_from(with_in_flight ? 0 : o.end_sequence() - o.first_sequence(),
+                  [&](const core::delivery& d, auto, bool) {
+                    return !d.msg || core::is_loan(d.share) || ++own < most;
+                  });
+  return own;
 }
 
-// How many more messages the session may read from the disk. All sessions may use the first half of
-// the message memory. Then each may hold its part of the rest, or what its client takes soon.
-size_t room_in_memory(session_base& s, const core::amount& waiting, size_t taken_soon) {
+bool has_queued(session_base& s, size_t messages) {
+  return s.state().to_client.queued_messages() >= messages &&
+         own_messages(s, false, messages) == messages;
+}
+
+// How many of `most` messages the session may read from the disk. All may use the first half of the
+// message memory. Then each reader may hold its part of the rest, or what its client takes soon.
+size_t room_in_memory(session_base& s, const core::amount& waiting, size_t most,
+                      size_t taken_soon) {
   const guard::kept_memory& kept = s.node().guard.kept;
-  const core::outgoing& o = s.state().to_client;
   const uint64_t size = std::max<uint64_t>(waiting.bytes / waiting.messages, 1);
   const uint64_t half = kept.max_bytes() / 2, spare = (half - std::min(half, kept.bytes())) / 4;
-  const uint64_t part = kept.queue_max(false) / (queues_of(s)->size() * s.node().registries.size());
+  if (spare / size >= most) return most;
+  const uint64_t part = kept.queue_max(false) / std::max<size_t>(backlog_reader::count, 1);
   const size_t may_hold = std::max<size_t>(part / size, taken_soon) + 1;
-  // A worker may hold loans all the time, and may not acknowledge before it has a whole batch.
-  const size_t held = s.state().shares() ? 0 : o.in_flight() + o.queued_messages();
-  return std::max<size_t>(spare / size, may_hold - std::min(may_hold, held));
+  return std::clamp<size_t>(may_hold - own_messages(s, true, may_hold), spare / size, most);
 }
 
 }  // namespace
@@ -346,6 +365,7 @@ void disk_queue::let_go() {
   if (!rest_) return;
   note_size();
   const bool connected = session_.connection() != nullptr;
+  if (!connected) static_cast<session_backlog*>(rest_)->reader.reset();
   const guard::kept_memory& kept = session_.node().guard.kept;
   const bool at_once = index_size_of(session_.node()) == index_size::at_limit || kept.is_short() ||
                        rest_->waiting().bytes_in_memory() > kept.queue_max(connected);
@@ -379,10 +399,11 @@ size_t disk_queue::messages_to_read() {
   const size_t enough = (most + 1) / 2;
   if (o.in_flight() >= window + enough || has_queued(session_, enough)) return 0;
   if (front().waiting().oldest().number == 0) return most;  // they are in memory
-  const size_t room = room_in_memory(session_, front().length(), soon);
+  if (!own.reader && session_.connection()) own.reader.emplace();
+  const size_t room = room_in_memory(session_, front().length(), most, soon);
   if (room == 0 && !own.lacks_memory.armed())
     session_.home().timers().set(own.lacks_memory, now_ms + retry_ms);
-  return std::min(most, room);
+  return room;
 }
 
 void disk_queue::refill() {
