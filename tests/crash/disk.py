@@ -50,11 +50,11 @@ class Disk:
         self.mount()
 
     @contextlib.contextmanager
-    def full(self):
-        with open(self.root / "filler", "wb") as f:
+    def full(self, name="filler"):
+        with open(self.root / name, "wb") as f:
             for step in (16 << 20, 4096):
                 with contextlib.suppress(OSError):
                     while True:
                         os.posix_fallocate(f.fileno(), os.fstat(f.fileno()).st_size, step)
         yield
-        (self.root / "filler").unlink()
+        (self.root / name).unlink()

@@ -9,6 +9,7 @@ import shutil
 import time
 
 import pytest
+from kit.bursts import burst
 from kit.node import wait_until
 from kit.operator import dunlin
 from kit.slow import WAIT_S
@@ -82,6 +83,57 @@ def test_a_full_disk_loses_nothing_that_was_acknowledged(disk, make_node, reserv
     wanted = set(acknowledged)
     assert [m[:9] for m in take_queue(node, "late") if m in wanted] == [m[:9] for m in acknowledged]
     assert take_queue(node, "early") == []
+
+
+def leave_paged_queue(disk, make_node, size):
+    """Returns the node, and the payloads that wait for the session `backend`."""
+    limits, store = {"kept_memory_bytes": "4MiB"}, {"reserve_bytes": "48MiB"}
+    node = make_node({"node": {"data_dir": disk.data_dir}, "limits": limits, "store": store})
+    leave_queue(node, "backend", 0)
+    payloads = [os.urandom(size) for _ in range(16_000)]
+    burst(Wire.open(node.port, "fleet", 5), (("backend", p) for p in payloads))
+    wait_until(lambda: node.api.metrics()["dunlin_store_paged_messages", ()] > 15_000, what="pages")
+    return node, payloads
+
+
+def make_a_write_fail(node):
+    """Sessions need no reserve, so they use up what RocksDB has allocated ahead."""
+    s, numbers = session(node, "filler"), itertools.count(1)
+
+    def has_failed():
+        s.send(subscribe(next(numbers), [(os.urandom(30_000).hex(), 1)], 5))
+        return "sessions_not_stored" in node.log()
+
+    wait_until(has_failed, what="a failed write", every=0.01)
+
+
+def test_a_paged_queue_drains_while_no_write_succeeds(disk, make_node):
+    node, payloads = leave_paged_queue(disk, make_node, 10)
+    with disk.full():
+        make_a_write_fail(node)
+        with disk.full("more"):  # what closing the files has freed
+            s = session(node, "backend")
+            assert [s.take().payload for _ in payloads] == payloads
+            s.ping()
+    wait_until(lambda: node.api.metrics()["dunlin_store_refuses", ()] == 0, what="it recovers")
+    assert take_queue(node, "backend") == []
+    node.kill9()
+    assert take_queue(node.start(), "backend") in ([], [b"end"])
+
+
+@pytest.mark.parametrize("how", ["drain", "end"])
+def test_a_backlog_that_goes_frees_a_disk_without_a_free_byte(disk, make_node, how):
+    node, payloads = leave_paged_queue(disk, make_node, 4000)
+    with disk.full():
+        make_a_write_fail(node)
+        if how == "drain":
+            s = session(node, "backend")
+            assert [s.take().payload for _ in payloads] == payloads
+        else:
+            assert dunlin(node, "clients", "end", "backend")[0] == 0
+        wait_until(lambda: shutil.disk_usage(disk.root).free > 60 << 20, what=node.log_tail)
+        wait_until(lambda: node.api.metrics()["dunlin_store_refuses", ()] == 0, what="room")
+        assert leave_queue(node, "next", 1) == take_queue(node, "next")
 
 
 def test_what_a_full_disk_refuses_costs_no_delayed_or_queued_message(disk, make_node):

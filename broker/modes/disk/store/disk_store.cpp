@@ -159,6 +159,7 @@ class disk_store final : public node_store {
   int64_t alive_ms_ = 0;       // wall clock: when the store has noted the time
   clock::time_point room_at_;  // when it looks at the disk again
   bool has_room_ = true;
+  storage::ballast ballast_;
   bool has_paged_format_ = false;  // the file `format` says so
   uint64_t freed_bytes_ = 0;       // by pages, since the last flush
   uint64_t peak_bytes_ = 0;        // of pages and the log, likewise
@@ -287,6 +288,12 @@ void disk_store::look_at_room() {
   const uint64_t spare = disk.available - std::min<uint64_t>(disk.available, 2 * reserve);
   ledger_->set_room_for_pages(spare / 8);
   count_.paging_waits = spare == 0 && ledger_->pages().has_unwritten();
+  // With it, a large backlog can be deleted even when other programs have taken the reserve.
+  const uint64_t ballast_bytes = std::min<uint64_t>(disk.capacity / 32, 320 << 20);
+  if (disk.available < ballast_bytes || count_.disk_bytes < ballast_bytes / 2)
+    ballast_.release();
+  else if (count_.disk_bytes >= ballast_bytes && spare >= 2 * ballast_bytes)
+    ballast_.hold(path_, ballast_bytes);
   bytes_max_ = most;
   const uint64_t usable = count_.waiting_bytes + disk.available;
   space_max_ = std::clamp<uint64_t>(usable - std::min(usable, reserve), 1, most);
@@ -314,6 +321,7 @@ clock::time_point disk_store::handle(std::vector<item>& items) {
   for (const item& i : items) db_.check(i.damage);
   peak_bytes_ = std::max<uint64_t>(peak_bytes_, count_.disk_bytes);
   if (!db_.fault().ok()) {
+    ballast_.release();
     if (!recover() || !write_batch()) {
       refuse(items);
       return clock::now() + retry_interval;
@@ -445,6 +453,9 @@ void disk_store::refuse(std::vector<item>& items) {
     ledger_->take(std::move(i.what));
     if (i.done) i.done(false);
   }
+  last_read_ = {};
+  if (db_.lock_for_reading().ok()) ledger_->open_without_write(batch_.to_call);
+  for (const auto& f : std::exchange(batch_.to_call, {})) f();
 }
 
 }  // namespace
