@@ -159,6 +159,10 @@ core::amount length_on_disk(session_base& s) {
   return b ? whole_length(b) : core::amount{};
 }
 
+void stop_reading_on_disk(session_base& s) {
+  if (backlog* b = find_backlog(s)) static_cast<session_backlog*>(b)->reader.reset();
+}
+
 bool is_purging_on_disk(session_base& s) {
   backlog* b = find_backlog(s);
   return b && (b->is_purging() || std::ranges::any_of(returned(b), &backlog::is_purging));
@@ -365,7 +369,6 @@ void disk_queue::let_go() {
   if (!rest_) return;
   note_size();
   const bool connected = session_.connection() != nullptr;
-  if (!connected) static_cast<session_backlog*>(rest_)->reader.reset();
   const guard::kept_memory& kept = session_.node().guard.kept;
   const bool at_once = index_size_of(session_.node()) == index_size::at_limit || kept.is_short() ||
                        rest_->waiting().bytes_in_memory() > kept.queue_max(connected);

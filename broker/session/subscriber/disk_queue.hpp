@@ -24,6 +24,8 @@ class session_base;
 
 core::amount length_on_disk(session_base& s);
 bool is_purging_on_disk(session_base& s);
+// The client has left, so the other sessions get its part of the message memory.
+void stop_reading_on_disk(session_base& s);
 // Without the messages that have returned with return_set_aside().
 const core::long_queue& waiting_on_disk(session_base& s);
 core::amount expired_on_disk(session_base& s);  // of the first ones

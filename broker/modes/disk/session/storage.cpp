@@ -20,7 +20,10 @@ disk_queue backlog_of(client_host& s) { return {s, s.deliveries()}; }
 
 }  // namespace
 
-void disk_storage::head_changed(session_base& s) { store_head(s); }
+void disk_storage::head_changed(session_base& s) {
+  store_head(s);
+  if (!s.connection()) stop_reading_on_disk(s);
+}
 
 bool disk_storage::subscription_changed(session_base& s, std::string_view filter,
                                         const core::subscription* wanted, bool) {

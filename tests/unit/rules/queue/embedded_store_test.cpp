@@ -264,6 +264,7 @@ TEST_F(EmbeddedStoreTest, APurgedTopicGivesItsDiskSpaceBack) {
   ASSERT_GT(bytes_in(dir_.path()), 20u << 20);
   EXPECT_EQ(store_->purge("t", false), 20u);
   commit();
+  store_->sync_when_due();
   EXPECT_TRUE(shrinks_below(dir_.path(), 1 << 20));
 }
 
