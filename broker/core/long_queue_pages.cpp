@@ -150,8 +150,8 @@ uint64_t long_queue::page_to_filter(uint64_t after, size_t messages) {
   return lowest == UINT64_MAX ? 0 : asked_pages_.emplace_back(lowest);
 }
 
-// The page's place in the ring, or the size of that. Pages are filtered in about their order, so the
-// search spreads from the last result.
+// The page's place in the ring, or the size of that. Pages are filtered in about their order, so
+// the search spreads from the last result.
 size_t long_queue::find_page(uint64_t page) {
   const size_t size = stored_.size(), from = std::min(last_found_, size);
   for (size_t distance = 0; distance <= size; ++distance)

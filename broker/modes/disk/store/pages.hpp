@@ -76,7 +76,7 @@ class pages {
   bool has_unwritten() const { return !to_append_.empty(); }
   // Adds one step of the work. `to_call`: when that has been written, or has failed.
   void write(segments& log, std::vector<change>& out, answers& to_call);
-  // Instead of write(), while the last one has not succeeded: opens pages, so that queues can drain.
+  // Instead of write(), while the last one has not succeeded: opens pages, so that queues drain.
   void open_without_write(answers& to_call);
   bool has_work() const {
     const bool copies = (has_unwritten() || !to_rewrite_.empty()) && room_bytes_ > 0;
