@@ -1,4 +1,4 @@
-// What the store tells of its topics: their state, what expired unread, and why a topic is full.
+// What the store tells of its topics: their state, and why a topic is full.
 #include <algorithm>
 #include <utility>
 
@@ -13,7 +13,7 @@ absl::Status embedded_store::full(const std::string& topic, const topic_state& t
   const std::pair<const std::string, group_state>* behind = nullptr;
   int groups = 0;
   for (const auto& g : t.groups) {
-    if (!holds_back(g.second)) continue;
+    if (!g.second.holds_back()) continue;
     ++groups;
     if (behind == nullptr || g.second.low < behind->second.low) behind = &g;
   }
@@ -30,20 +30,6 @@ absl::Status embedded_store::full(const std::string& topic, const topic_state& t
                         " --max 1000 --ack"));
 }
 
-// How many messages before this one are missing to the group that has acknowledged the fewest.
-uint64_t embedded_store::unread(const topic_state& t, uint64_t before) const {
-  uint64_t most = 0;
-  bool has_reader = false;
-  for (const auto& [name, g] : t.groups) {
-    if (!holds_back(g) && !keeps_unread(g)) continue;
-    has_reader = true;
-    const auto acked = std::distance(g.acked.begin(), g.acked.lower_bound(before));
-    const auto from = std::max(g.low, t.first);
-    if (from < before) most = std::max(most, before - from - static_cast<uint64_t>(acked));
-  }
-  return has_reader ? most : before - t.first;
-}
-
 std::vector<topic_status> embedded_store::describe(time_point now) const {
   std::vector<topic_status> all;
   for (const auto& [topic, t] : topics_) {
@@ -54,23 +40,23 @@ std::vector<topic_status> embedded_store::describe(time_point now) const {
     to.bytes = t.bytes;
     to.expired = t.expired;
     const auto is_behind = [](const auto& a, const auto& b) {
-      return std::pair(!holds_back(a.second), a.second.low) <
-             std::pair(!holds_back(b.second), b.second.low);
+      return std::pair(!a.second.holds_back(), a.second.low) <
+             std::pair(!b.second.holds_back(), b.second.low);
     };
     const auto last = std::ranges::min_element(t.groups, is_behind);
-    const bool has_reader = last != t.groups.end() && holds_back(last->second);
+    const bool has_reader = last != t.groups.end() && last->second.holds_back();
     const auto [unread, age_ms] = backlog_of(topic, has_reader ? last->first : "", now);
     // Groups that are away lose their old messages when the topic is full.
     const bool fills =
         to.messages > limits_.messages_max() / 2 || to.bytes > limits_.bytes_max() / 2;
     const auto keeps = [&](const auto& g) {
-      return keeps_unread(g.second) && (has_reader || !fills);
+      return retention_.keeps_unread(g.second) && (has_reader || !fills);
     };
     to.retention_s = std::ranges::any_of(t.groups, keeps) ? 0 : limits_.retention_s();
     to.unread = unread;
     to.unread_age_s = static_cast<uint64_t>(std::max<int64_t>(age_ms, 0)) / 1000;
     for (const auto& [name, g] : t.groups)
-      if (!g.away || (keeps_unread(g) && g.low < t.next))
+      if (!g.away || (retention_.keeps_unread(g) && g.low < t.next))
         to.groups.push_back({.name = name,
                              .lag = t.next - g.low - g.acked.size(),
                              .delivered = g.out.size(),
