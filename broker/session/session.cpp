@@ -14,6 +14,8 @@
 #include "broker/session/connect/changed_rights.hpp"
 #include "broker/session/connect/foreign_session.hpp"
 #include "broker/session/connect/handshake.hpp"
+#include "broker/session/connect/suspensions.hpp"
+#include "broker/session/connect/unwanted_messages.hpp"
 #include "broker/session/observe/events.hpp"
 #include "broker/session/observe/presence.hpp"
 #include "broker/session/observe/user_index.hpp"
@@ -341,7 +343,7 @@ void session::start_traffic(const connect_request& r, bool present, bool discard
   // Neither a resumed queue nor {parent}/p2p/... has been checked against these permissions.
   if (login* l = client_.login(); l && (!discarded || (r.role && r.role->is_confined())))
     l->check_deliveries();
-  if (!discarded) begin_withholding(*this, client_);
+  if (!discarded) suspensions(client_).begin();
   deliveries_.connect(r);
   announce_member(*this);
   auto_subscribe(*this);

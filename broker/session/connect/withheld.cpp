@@ -8,7 +8,7 @@
 #include "base/recent_troubles.hpp"
 #include "base/wall_clock.hpp"
 #include "broker/mqtt/topic.hpp"
-#include "broker/session/connect/changed_rights.hpp"
+#include "broker/session/connect/suspensions.hpp"
 #include "broker/session/session.hpp"
 #include "broker/session/subscriber/session_queue.hpp"
 #include "broker/session/subscriber/subscriptions.hpp"
@@ -186,7 +186,10 @@ void withheld_messages::return_to_queue() {
 }
 
 void review_suspensions_soon(session_base& s) {
-  s.send(&s, session_task{[](session& self) { review_suspensions(self, self.client_side()); }});
+  const auto review = [](session& self) {
+    if (self.connection()) suspensions(self.client_side()).review(self.client_side());
+  };
+  s.send(&s, session_task{review});
 }
 
 void ask_to_subscribe_again(session_base& s) {

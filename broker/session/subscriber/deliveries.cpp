@@ -9,7 +9,7 @@
 #include "broker/mqtt/topic.hpp"
 #include "broker/operate/history/observer.hpp"
 #include "broker/session/client.hpp"
-#include "broker/session/connect/changed_rights.hpp"
+#include "broker/session/connect/suspensions.hpp"
 #include "broker/session/observe/events.hpp"
 #include "broker/session/subscriber/disk_queue.hpp"
 #include "broker/session/subscriber/expiry_sweep.hpp"

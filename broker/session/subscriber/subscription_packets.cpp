@@ -6,7 +6,7 @@
 
 #include "broker/session/client.hpp"
 #include "broker/session/command_link.hpp"
-#include "broker/session/connect/changed_rights.hpp"
+#include "broker/session/connect/suspensions.hpp"
 #include "broker/session/connect/withheld.hpp"
 #include "broker/session/replies.hpp"
 #include "broker/session/subscriber/subscriptions.hpp"

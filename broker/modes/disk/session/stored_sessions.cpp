@@ -17,7 +17,7 @@
 #include "broker/mqtt/topic.hpp"
 #include "broker/routing/shard.hpp"
 #include "broker/routing/store/records.hpp"
-#include "broker/session/connect/changed_rights.hpp"
+#include "broker/session/connect/unwanted_messages.hpp"
 #include "broker/session/connect/withheld.hpp"
 #include "broker/session/ownership/registry.hpp"
 #include "broker/session/subscriber/disk_queue.hpp"

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "broker/modes/postgresql/inbox/subscriptions.hpp"
-#include "broker/session/connect/changed_rights.hpp"
+#include "broker/session/connect/suspensions.hpp"
 
 namespace dunlin::inbox {
 
