@@ -64,7 +64,7 @@ class message {
 
   std::string_view topic() const { return {body() + 2, topic_size_}; }
   std::string_view payload() const { return {body() + 2 + topic_size_, payload_size_}; }
-  std::string_view properties() const {  // those that subscribers get, encoded
+  std::string_view properties() const {  // encoded
     return {body() + 2 + topic_size_ + payload_size_, properties_size_};
   }
   uint8_t qos() const { return qos_; }
@@ -78,6 +78,14 @@ class message {
     relabeled_ = true;
     relabeled_p2p_ = is_p2p;
   }
+  // The topic that subscriptions have matched. A relabeled message has it in its last property, so
+  // every storage keeps it. It is topic() for one from version 0.9, and for a point-to-point one.
+  std::string_view route() const;
+  std::string_view properties_without_route() const {
+    return relabeled_ ? properties().substr(0, route_offset()) : properties();
+  }
+  bool has_route() const { return properties_without_route().size() < properties_size_; }
+  static constexpr std::string_view encoded_route_key{"\046\000\013dunlinRoute", 14};
   // When it expires, in milliseconds of the broker's clock; `never` without an expiry.
   uint64_t expires_ms() const { return expires_ms_; }
   bool expired(uint64_t now_ms) const { return now_ms >= expires_ms_; }
@@ -129,6 +137,7 @@ class message {
   friend class message_ptr;
   friend void encode_v3(const message& m, uint8_t first_byte, uint16_t packet_id, std::string& out);
   message() = default;
+  size_t route_offset() const;  // in properties(); npos: it has no route
   // Memory for a message with a body of this size. It counts as kept (base/kept_bytes.hpp) until
   // free().
   static message* allocate(size_t body_bytes);

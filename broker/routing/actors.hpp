@@ -92,7 +92,7 @@ struct publish_item {
   publish_item passed_on() const { return {msg, slot & ~sole_receiver, route}; }
 
   std::string_view properties_for_rules() const {
-    return attachment.empty() ? msg->properties() : attachment.view();
+    return attachment.empty() ? msg->properties_without_route() : attachment.view();
   }
   std::string_view routed_to() const { return route.empty() ? msg->topic() : route.view(); }
 };

@@ -36,6 +36,11 @@ mqtt::message_ptr ingress::make(const rules::inbound_message& m) {
   if (node_.observer)
     props.forwarded = node_.observer->published(
         {.topic = shown, .id = m.id, .receiver = node_topology::p2p_target(m.topic)}, forwarded);
+  if (!m.shown_topic.empty() && node_topology::p2p_target(m.topic).empty()) {
+    forwarded = std::string(props.forwarded);
+    mqtt::append_user_property({mqtt::message::encoded_route_key.substr(3), m.topic}, forwarded);
+    props.forwarded = forwarded;
+  }
   props.message_expiry_interval = m.expiry_s;
   return mqtt::message::make({shown, m.payload, std::min<uint8_t>(m.qos, 2),
                               m.retain && node_.limits().retain_available(), props,

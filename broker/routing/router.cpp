@@ -16,7 +16,7 @@ bool router::reaches_inboxes(const node_topology& n, std::string_view topic) {
 std::optional<char32_t> router::split_control_properties(publish_item& item) {
   const auto found = mqtt::find_control_property(item.msg->properties());
   if (auto copy = found ? mqtt::without_control_properties(*item.msg) : mqtt::message_ptr()) {
-    item.attachment = core::shared_text(item.msg->properties());
+    item.attachment = core::shared_text(item.msg->properties_without_route());
     item.msg = std::move(copy);
   }
   return found;

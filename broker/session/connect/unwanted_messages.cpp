@@ -17,7 +17,7 @@ namespace {
 
 session_storage::message_filter wanted_messages(session_base& s) {
   return with_purge_log(s.client_id(), [is_wanted = wanted_topics(s)](const mqtt::message& m) {
-    return m.is_relabeled_p2p() || is_wanted(m.topic());
+    return m.is_relabeled_p2p() || is_wanted(m.route());
   });
 }
 
@@ -84,7 +84,7 @@ void purge_queue(client_host& s) {
 void drop_unwanted_arrivals(session_base& s, std::vector<core::delivery>& all, core::tally& t) {
   const auto is_wanted = wanted_messages(s);
   std::erase_if(all, [&](core::delivery& d) {
-    if (d.share != 0 || d.msg->is_relabeled() || is_wanted(*d.msg)) return false;
+    if (d.share != 0 || is_wanted(*d.msg)) return false;
     ++t.queued;
     t.drop(d, &core::tally::refused);
     if (d.stored) t.finished.push_back({std::move(d.msg), d.share});

@@ -126,10 +126,9 @@ bool withheld_messages::holds(const core::delivery& d) const {
   if (d.share != 0)
     return any([&](const suspension& f) { return f.share == core::group_share(d.share); });
   if (node_context::is_p2p(*d.msg)) return false;
-  // Its topic does not tell which subscription has matched it.
-  if (d.msg->is_relabeled())
+  if (d.msg->is_relabeled() && !d.msg->has_route())
     return any([&](const suspension& f) { return (f.share != 0) == d.of_group; });
-  const std::string_view topic = d.msg->topic();
+  const std::string_view topic = d.msg->route();
   // A message of a group becomes the member's own when it is set aside.
   const auto matches = [&](const suspension& f) {
     return (f.share != 0 || !d.of_group) && mqtt::matches(f.topics, topic);

@@ -113,16 +113,38 @@ def test_a_fleet_gets_what_it_has_missed(deploy):
         assert [c.take().payload for _ in range(2)] == [b"missed", b"later"]
 
 
-def test_a_relabeled_message_waits_unless_it_is_point_to_point(deploy):
-    rules = [{"id": "down", "type": "inbound", "topic": "room", "queue": "down"}]
-    node, c, _ = suspend(deploy, rules=rules)
-    for route in ("/a", "/p2p/c"):
-        properties = {"mqttSecondTopic": route, "mqttRealTopic": "shown", "qoslevel": "1"}
-        node.api.queue_put("down", route, properties)
-    assert c.take().payload == b"/p2p/c"
+DOWN = [{"id": "down", "type": "inbound", "topic": "room", "queue": "down"}]
+
+
+def relabel(node, route, shown):
+    properties = {"mqttSecondTopic": route, "mqttRealTopic": shown, "qoslevel": "1"}
+    node.api.queue_put("down", route, properties)
+
+
+def test_only_the_relabeled_messages_of_the_suspended_subscription_wait(deploy):
+    node, c, _ = suspend(deploy, ["room/a", "room/b"], left=["room/b"], rules=DOWN)
+    for route, shown in ("/a", "room/b"), ("/b", "room/a"), ("/p2p/c", "room/a"):
+        relabel(node, route, shown)
+    passed = {m.payload: m.props for m in (c.take(), c.take())}
+    assert passed.keys() == {b"/b", b"/p2p/c"} and "dunlinRoute" not in str(passed)
     await_equal(lambda: node.api.metrics()["dunlin_messages_refused_total", ()], 1)
     permit(node, "room/#")
     assert c.take().payload == b"/a"
+
+
+def test_its_end_deletes_only_its_own_relabeled_messages(deploy):
+    config = {"rules": DOWN, "limits": {"queue_messages_max": 20}}
+    node, c, p = suspend(deploy, ["room/a", "room/b"], left=["room/b"], **config)
+    go_offline(deploy, c)
+    relabel(node, "/a", "room/b")
+    relabel(node, "/b", "shown")
+    await_equal(lambda: queued(node), 2)
+    burst(p, numbered("room/a", 10))
+    await_suspended(node, "c")
+    await_equal(lambda: queued(node), 1)
+    node.stop()
+    c = connect(node.start())
+    assert received(c, Wire.open(node.port, "p", 5), "room/b") == [("shown", "/b")]
 
 
 def test_a_permission_for_a_group_does_not_open_the_topic(deploy):

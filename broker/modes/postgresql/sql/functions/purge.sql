@@ -6,18 +6,26 @@ CREATE FUNCTION little_endian_int(bytes bytea, at int) RETURNS int LANGUAGE sql 
     + get_byte(bytes, at + 3) * 16777216 $$;
 
 -- Reads the delivery at offset `at` of a chunk (broker/modes/postgresql/inbox/store/pack.cpp).
--- A relabeled point-to-point message gets an empty topic, which every session wants.
+-- `topic` is message::route(). A relabeled point-to-point message gets an empty topic, which every session wants.
 CREATE FUNCTION read_delivery(pack bytea, INOUT at int, OUT topic text) LANGUAGE plpgsql AS $$
 DECLARE
   has_identifiers constant int := 8; has_expiry constant int := 8; has_properties constant int := 16;
-  is_relabeled_p2p constant int := 64; flags int;
+  is_relabeled constant int := 32; is_relabeled_p2p constant int := 64; flags int;
+  route_key constant bytea := '&\000\013dunlinRoute'; properties bytea; key_at int;
 BEGIN
   at := at + CASE WHEN get_byte(pack, at) & has_identifiers = 0 THEN 1
                   ELSE 5 + little_endian_int(pack, at + 1) END;
   flags := get_byte(pack, at);
   at := at + 1 + 8 * (flags & has_expiry <> 0)::int + 4 * (flags & has_properties <> 0)::int;
   topic := encode(substr(pack, at + 7, get_byte(pack, at + 4) * 256 + get_byte(pack, at + 5)), 'escape');
-  IF flags & is_relabeled_p2p <> 0 THEN topic := ''; END IF;
+  IF flags & is_relabeled_p2p <> 0 THEN
+    topic := '';
+  ELSIF flags & is_relabeled <> 0 AND flags & has_properties <> 0 THEN
+    properties := substr(pack, at + 5 + little_endian_int(pack, at) - little_endian_int(pack, at - 4),
+                         little_endian_int(pack, at - 4));
+    key_at := position(route_key IN properties);
+    IF key_at > 0 THEN topic := encode(substr(properties, key_at + length(route_key) + 2), 'escape'); END IF;
+  END IF;
   at := at + 4 + little_endian_int(pack, at);
 END $$;
 
