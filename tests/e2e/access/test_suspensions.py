@@ -30,12 +30,12 @@ def connect(node, client_id="c", expiry=600):
     return Wire.open(node.port, client_id, 5, clean=False, props=props, user="u1", password="pw")
 
 
-def suspend(deploy, filters=("room/#", "kept"), expiry=600, left=(), **config):
+def suspend(deploy, filters=("room/#", "kept"), expiry=600, left=(), qos=1, **config):
     """The first filter is suspended."""
     node = deploy.single({"access": rights("room/#")} | config)
     c = connect(node, expiry=expiry)
     for topic_filter in filters:
-        assert c.subscribe(topic_filter, 1) == 1
+        assert c.subscribe(topic_filter, qos) == qos
     permit(node, *left)
     await_suspended(node, "c", filters[0])
     return node, c, Wire.open(node.port, "p", 5)
@@ -78,22 +78,31 @@ def test_the_order_lasts_while_messages_keep_coming(deploy):
         sending.result()
 
 
-def test_the_order_outlasts_a_crash(deploy):
-    node, c, p = suspend(deploy)
+@pytest.mark.parametrize("qos", [1, 2])
+def test_the_order_outlasts_a_crash(deploy, qos):
+    node, c, p = suspend(deploy, qos=qos)
     sent = list(numbered("room/a", 30))
-    burst(p, sent[:20])
+    for message in sent[:20]:
+        p.publish_acked(*message, qos)
     assert received(c, p, "kept") == []
+    p.publish_acked("kept", "open", qos)
+    unanswered = c.expect("publish")
+    for message in sent[20:25]:
+        p.publish_acked(*message, qos)
     p.publish_acked("nobody", retain=True)  # a sync
     node.kill9()
     p = Wire.open(node.start().port, "p", 5)
-    burst(p, sent[20:])
+    for message in sent[25:]:
+        p.publish_acked(*message, qos)
     permit(node, "room/#")
     c = connect(node)
-    got = {}
-    while len(got) < len(sent):
+    got = []
+    while not got or got[-1] != sent[-1]:
         if (m := c.take()).topic == "room/a":
-            got[m.topic, m.payload.decode()] = True
-    assert list(got) == sent
+            got.append((m.topic, m.payload.decode()))
+        elif qos == 2 and m.payload == b"open":
+            assert m.pid == unanswered.pid
+    assert list(dict.fromkeys(got)) == sent
 
 
 def test_a_fleet_gets_what_it_has_missed(deploy):
@@ -340,6 +349,23 @@ def test_a_suspended_exchange_of_qos_2_frees_its_identifier(deploy, topic_filter
             p.publish_acked("nobody", retain=True)  # a sync
             getattr(node, ending)()
             p = Wire.open(node.start().port, "p", 5)
+    c.ack("pubcomp", suspended)
+    c.ack("pubrec", permitted)
+    assert c.expect("pubrel").pid == permitted
+    c.ack("pubcomp", permitted)
+    assert received(c, p, "kept") == []
+    permit(node, "room/#")
+    assert c.take().topic == "room/a"
+    assert received(c, p, "kept") == []
+
+
+def test_interrupted_reconnects_add_no_copy_of_qos_2(deploy):
+    node, p, (permitted, suspended) = with_open_exchanges(deploy, "room/#", ["kept", "room/a"])
+    for repeats in (True, True, False):
+        c = connect(node)
+        assert [c.expect(kind).pid for kind in ("publish", "pubrel")] == [permitted, suspended]
+        if repeats:
+            go_offline(deploy, c)
     c.ack("pubcomp", suspended)
     c.ack("pubrec", permitted)
     assert c.expect("pubrel").pid == permitted

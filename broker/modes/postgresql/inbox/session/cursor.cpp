@@ -218,7 +218,10 @@ void cursor::send_one(entry e, core::outgoing& to_client, const policy& p, std::
                       core::tally& t) {
   if (was_finished(e.position)) return to_client.skip();
   const bool was_sent = e.position < loaded_.sent;
-  const bool is_released = e.what.qos == 2 && e.position < loaded_.released;
+  const bool is_released =
+      e.what.qos == 2 &&
+      (e.position < loaded_.released ||
+       std::ranges::binary_search(loaded_finished_, position_range(e.position, e.position)));
   const auto dropped = is_released ? nullptr : why_dropped(e, to_client, p);
   if (dropped) {
     ++t.queued;
@@ -376,7 +379,7 @@ positions cursor::at_release(const core::outgoing& to_client) {
           .sent = std::max({loaded_.sent, acked, stored_ ? to_client.end_sequence() : position()})};
 }
 
-std::vector<position_range> cursor::finished_ranges(const core::outgoing& to_client) const {
+std::vector<position_range> cursor::finished_ranges(const core::outgoing& to_client) {
   std::vector<position_range> all;
   const auto add = [&all](uint64_t from, uint64_t to) {
     if (from >= to) return;
@@ -387,9 +390,15 @@ std::vector<position_range> cursor::finished_ranges(const core::outgoing& to_cli
   };
   uint64_t at = finished(to_client);
   if (stored_) {
-    for (; at < to_client.end_sequence(); ++at)
+    const uint64_t released = released_mark(to_client);
+    for (; at < to_client.end_sequence(); ++at) {
       if (to_client.stage_of(at) == stage::done) add(at, at + 1);
-    for (const auto& [from, to] : loaded_finished_) add(std::max(from, at), to);
+      if (to_client.stage_of(at) == stage::released && at >= released) all.emplace_back(at, at);
+    }
+    for (const auto& [from, to] : loaded_finished_) {
+      if (from == to && from >= at) all.emplace_back(from, to);
+      add(std::max(from, at), to);
+    }
     return all;
   }
   for (size_t i = 0; i < taken_.size(); ++i)

@@ -110,8 +110,8 @@ class cursor {
   size_t committed(const progress& done, const core::outgoing& to_client, std::string& out);
   positions at_release(const core::outgoing& to_client);
   // What is finished between at_release().acked and .sent. There is at most one range for each open
-  // exchange.
-  std::vector<position_range> finished_ranges(const core::outgoing& to_client) const;
+  // exchange. An empty range is a position behind .released that only awaits its PUBCOMP.
+  std::vector<position_range> finished_ranges(const core::outgoing& to_client);
   // A clean session ends: removes its unacknowledged messages, which the database returns to their
   // groups or counts as dropped. Returns how many.
   size_t withdraw(core::outgoing& to_client);

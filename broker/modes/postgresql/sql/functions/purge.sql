@@ -45,16 +45,16 @@ BEGIN
   RETURN false;
 END $$;
 
--- The runs of unacknowledged messages that a filter matches, each as a chunk of its own. When the
--- time is up, all the rest is one run.
-CREATE FUNCTION matching_runs(k chunk, acked bigint, filters text[]) RETURNS chunk[]
+-- Replaces a chunk by its runs of unacknowledged messages that a filter matches, and returns the other
+-- unacknowledged ones. When the time is up, all the rest is one run. The caller counts the bytes.
+CREATE FUNCTION filter_chunk(INOUT s session, k chunk, filters text[], OUT removed bytea[])
 LANGUAGE plpgsql AS $$
 DECLARE
   pack bytea := k.messages || coalesce((SELECT message FROM body WHERE id = k.body), '');
   runs chunk[] := '{}'; run chunk := k; d record; at int := 0; run_at int := 0;
   topic text; is_wanted bool;
 BEGIN
-  run.count := 0; run.body := NULL;
+  run.count := 0; run.body := NULL; removed := '{}';
   FOR remaining IN REVERSE k.count .. 1 LOOP
     d := read_delivery(pack, at);
     IF d.topic IS DISTINCT FROM topic THEN
@@ -62,7 +62,7 @@ BEGIN
       topic := d.topic;
       is_wanted := topic = '' OR matches_any(filters, topic);
     END IF;
-    IF is_wanted AND k.last - remaining >= acked THEN
+    IF is_wanted AND k.last - remaining >= s.acked THEN
       run.count := run.count + 1;
     ELSE
       IF run.count > 0 THEN
@@ -70,37 +70,42 @@ BEGIN
         run.messages := substr(pack, run_at + 1, run.size);
         runs := array_append(runs, run);
       END IF;
+      IF k.last - remaining >= s.acked THEN removed := array_append(removed, substr(pack, at + 1, d.at - at)); END IF;
       run.count := 0; run_at := d.at;
     END IF;
     at := d.at;
   END LOOP;
-  IF run.count = 0 THEN RETURN runs; END IF;
+  IF removed = '{}' THEN RETURN; END IF;
   run.last := k.last; run.size := at - run_at; run.messages := substr(pack, run_at + 1, run.size);
-  RETURN array_append(runs, run);
+  DELETE FROM chunk c WHERE c.queue = k.queue AND c.last = k.last;
+  s.messages := s.messages - k.count; s.bytes := s.bytes - k.size;
+  FOREACH run IN ARRAY array_append(runs, run) LOOP
+    CONTINUE WHEN run.count = 0;
+    INSERT INTO chunk SELECT (run).*;
+    s.messages := s.messages + run.count; s.bytes := s.bytes + run.size;
+  END LOOP;
+END $$;
+
+-- What a session subscribes to or withholds, apart from these subscriptions.
+CREATE FUNCTION wanted_filters(s session, omitted bytea[]) RETURNS text[] LANGUAGE plpgsql AS $$
+BEGIN
+  RETURN ARRAY(SELECT regexp_replace(encode(b.filter, 'escape'),
+                                     '^([$]withheld/[^/]+/)?([$]share/[^/]+/)?', '')
+               FROM subscription b WHERE b.queue = s.queue AND b.filter <> ALL(omitted))
+    || ('+/p2p/' || encode(s.client_id, 'escape'));
 END $$;
 
 -- For a locked session without an owner. The caller writes the row.
 CREATE FUNCTION purge_inbox(before session) RETURNS session LANGUAGE plpgsql AS $$
 DECLARE
-  s session := before; k chunk; runs chunk[]; run chunk; filters text[]; lost bigint := 0;
+  s session := before; k chunk; filtered record; filters text[]; lost bigint := 0;
 BEGIN
   IF EXISTS (SELECT FROM failed_session WHERE id = s.id) THEN RETURN s; END IF;
-  filters := ARRAY(SELECT regexp_replace(encode(b.filter, 'escape'),
-                                         '^([$]withheld/[^/]+/)?([$]share/[^/]+/)?', '')
-                   FROM subscription b WHERE b.queue = s.queue)
-    || ('+/p2p/' || encode(s.client_id, 'escape'));
+  filters := wanted_filters(s, '{}');
   FOR k IN SELECT * FROM chunk c WHERE c.queue = s.queue AND c.last > s.acked ORDER BY c.last LOOP
     EXIT WHEN is_out_of_time();
-    runs := matching_runs(k, s.acked, filters);
-    CONTINUE WHEN (runs[1]).count = least(k.count, k.last - s.acked);
-    DELETE FROM chunk c WHERE c.queue = k.queue AND c.last = k.last;
-    s.messages := s.messages - k.count; s.bytes := s.bytes - k.size;
-    lost := lost + least(k.count, k.last - s.acked);
-    FOREACH run IN ARRAY runs LOOP
-      INSERT INTO chunk SELECT (run).*;
-      s.messages := s.messages + run.count; s.bytes := s.bytes + run.size;
-      lost := lost - run.count;
-    END LOOP;
+    filtered := filter_chunk(s, k, filters);
+    s := filtered.s; lost := lost + cardinality(filtered.removed);
   END LOOP;
   PERFORM count_bytes(s.bytes - before.bytes);
   s.acked := greatest(s.acked, coalesce((SELECT c.last - c.count FROM chunk c
@@ -143,5 +148,6 @@ COMMENT ON FUNCTION append_and_purge IS 'inherits';
 COMMENT ON FUNCTION little_endian_int IS 'inherits';
 COMMENT ON FUNCTION read_delivery IS 'inherits';
 COMMENT ON FUNCTION matches_any IS 'inherits';
-COMMENT ON FUNCTION matching_runs IS 'inherits';
+COMMENT ON FUNCTION filter_chunk IS 'inherits';
+COMMENT ON FUNCTION wanted_filters IS 'inherits';
 COMMENT ON FUNCTION purge_inbox IS 'inherits';
