@@ -105,7 +105,7 @@ class service final : public node_provider {
   // Reads the configuration again and answers who asked for it; on the main thread.
   void reload_now();
   void empty_if_asked();
-  void follow_memory_limit() { fit_write_buffers(node_.guard()); }
+  void each_second();
   void stop();
   int exit_code() const { return node_.must_start_again() ? 1 : 0; }
 
@@ -125,6 +125,7 @@ class service final : public node_provider {
   absl::Status start_product();
   using reload_answer = std::function<void(operate::reload_outcome)>;
   std::vector<reload_answer> take_waiting();
+  void apply_api_keys();
   void adopt_api_key();
   void read_api_keys();
   void reload_certificates(operate::reload_outcome& told);
@@ -390,15 +391,28 @@ void service::reload_now() {
       outcome.warnings.push_back(std::string(s.message()));
     if (auto s = configuration::write_generated_key(reloader_.now()); !s.ok())
       outcome.warnings.push_back(std::string(s.message()));
-    if (database_) database_->api_key().note_file(reloader_.now(), /*replaces=*/true);
-    adopt_api_key();
-    read_api_keys();  // their files may have changed, too
+    apply_api_keys();  // their files may have changed, too
     catalog_.record_users(reloader_.now().values);
     if (product_) product_->change(product::to_http(reloader_.now().values));
   }
   refused_ = !outcome.faults.empty();
   log_reload(outcome);
   for (const auto& done : asked) done(outcome);
+}
+
+// The key's file is the only copy that commands have, so none of them could ask for a reload.
+void service::each_second() {
+  fit_write_buffers(node_.guard());
+  const loaded_config& now = reloader_.now();
+  if (!configuration::lacks_generated_key(now)) return;
+  configuration::write_generated_key(now).IgnoreError();  // a reload reports it
+  if (!configuration::lacks_generated_key(now)) apply_api_keys();
+}
+
+void service::apply_api_keys() {
+  if (database_) database_->api_key().note_file(reloader_.now(), /*replaces=*/true);
+  adopt_api_key();
+  read_api_keys();
 }
 
 void service::adopt_api_key() {
@@ -497,7 +511,7 @@ int serve(const loaded_config& loaded) {
   }
   tell_service_manager("READY=1");
   int got = 0;
-  while ((got = next_signal(file, [s] { s->follow_memory_limit(); })) == SIGHUP) s->reload_now();
+  while ((got = next_signal(file, [s] { s->each_second(); })) == SIGHUP) s->reload_now();
   log::info("stopping", {{"signal", ::strsignal(got)}});
   tell_service_manager("STOPPING=1");
   s->stop();
