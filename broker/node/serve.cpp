@@ -43,6 +43,7 @@
 #include "broker/node/drain.hpp"
 #include "broker/node/guard_hooks.hpp"
 #include "broker/node/identity/catalog_service.hpp"
+#include "broker/node/identity/role_history.hpp"
 #include "broker/node/inbound_commands.hpp"
 #include "broker/node/last_wills.hpp"
 #include "broker/node/node.hpp"
@@ -125,6 +126,7 @@ class service final : public node_provider {
   absl::Status start_product();
   using reload_answer = std::function<void(operate::reload_outcome)>;
   std::vector<reload_answer> take_waiting();
+  void put_settings(settings s, const config& c);
   void apply_api_keys();
   void adopt_api_key();
   void read_api_keys();
@@ -135,6 +137,7 @@ class service final : public node_provider {
   const config& config_;  // that it was started with
   mutable node node_;     // its accessors are not const
   catalog_service catalog_;
+  role_history role_history_;
   std::unique_ptr<database_port> database_;  // null unless store.sessions is postgresql
   observation observation_;
   certificate_metrics certificates_;
@@ -199,13 +202,16 @@ absl::Status service::start() {
   if (auto s = node_.start_cluster(); !s.ok()) return s;
   // The first client already finds what the clients of the other nodes want.
   if (database_) database_->follow(!had_api_key);
+  role_history_.load(data_dir, database_ ? &database_->database() : nullptr);
   const auto has_joined = [this] {
-    return node_.has_joined() && (!database_ || database_->has_joined());
+    return node_.has_joined() && role_history_.is_loaded() &&
+           (!database_ || database_->has_joined());
   };
   while (!has_joined() && !must_stop()) std::this_thread::sleep_for(std::chrono::milliseconds(10));
   if (!has_joined()) return absl::OkStatus();  // it has to stop before it has begun
   if (catalog_.catch_up() || database_)
     if (auto s = rules_->refresh(); !s.ok()) return s;
+  put_settings(*node_.shared_settings(), config_);
   node_.context().starting = false;
   adopt_api_key();
   catalog_.hold_later_users(config_);
@@ -437,6 +443,11 @@ void service::reload_certificates(operate::reload_outcome& told) {
                           "certificates", "read again", operate::in_force::at_once});
 }
 
+void service::put_settings(settings s, const config& c) {
+  s.former_roles = role_history_.add(c);
+  node_.put(std::move(s));
+}
+
 std::vector<std::string> service::put_in_force(const config& wanted,
                                                const operate::changes& changed) {
   if (phase_ > phase::ready) return {"the node is being removed from its cluster"};
@@ -444,7 +455,7 @@ std::vector<std::string> service::put_in_force(const config& wanted,
   if (auto s = rules_->prepare(wanted); !s.ok()) return {std::string(s.message())};
   if (auto faults = node_.listeners().change(to_listeners(wanted)); !faults.empty()) return faults;
   catalog_.hold_later_users(wanted);
-  node_.put(reloaded_settings(wanted, changed, *node_.shared_settings()));
+  put_settings(to_settings(wanted), wanted);
   observation_.configure(wanted);
   configure_log(wanted);
   log_crashes(static_cast<log::format>(wanted.log().format()));
