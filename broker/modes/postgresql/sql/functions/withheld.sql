@@ -149,7 +149,7 @@ CREATE FUNCTION set_aside_the_rest(before session) RETURNS session LANGUAGE plpg
 DECLARE
   passed bigint := greatest(before.acked, before.released, upper(finished_positions(before)));
   s session := cut_inbox(before, passed); k chunk; filtered record; pack bytea; moved bigint := 0;
-  uncut bigint := s.bytes;
+  after_cut bigint := s.bytes;
   filters text[] := wanted_filters(s, ARRAY(SELECT unnest(ARRAY[filter, suspended_filter(filter)])
                                             FROM subscription WHERE queue = s.queue AND is_placeholder(filter)));
 BEGIN
@@ -164,7 +164,7 @@ BEGIN
       VALUES (-s.queue, s.next + k.last, k.expires_ms, cardinality(filtered.removed), length(pack), pack);
     moved := moved + length(pack);
   END LOOP;
-  PERFORM count_bytes(s.bytes + moved - uncut);
+  PERFORM count_bytes(s.bytes + moved - after_cut);
   UPDATE session SET messages = messages + s.messages - before.messages, bytes = bytes + s.bytes - before.bytes
     WHERE id = s.id;
   RETURN s;
