@@ -60,7 +60,7 @@ function draw_totals(place, self, latest) {
 
 const state = (bad, name) => el(bad ? 'span.state.bad' : 'span.state.good', name);
 
-function draw_database(place, d) {
+function draw_database(place, {database: d, storeBytes, storeBytesMax}) {
   const known = d?.synchronousStandby !== undefined, counted = d?.countedMs > 0;
   fill(place, d && [el('h2', 'Database'), facts([
     ['Lease', state(!d.lease, d.lease ? 'held' : 'lost')],
@@ -72,7 +72,7 @@ function draw_database(place, d) {
     ['Queued messages', counted ? number(d.queuedMessages) : ''],
     ['Delayed messages', counted ? number(d.delayedMessages) : ''],
     ['Counted at', counted ? time(d.countedMs) : ''],
-    ['Size of messages', bytes(d.queuedBytes) + (d.bytesMax ? ` of ${bytes(d.bytesMax)}` : '')],
+    ['Size of messages', bytes(storeBytes) + (storeBytesMax ? ` of ${bytes(storeBytesMax)}` : '')],
   ])]);
 }
 
@@ -116,7 +116,7 @@ export async function overview(page) {
     draw_alerts(alerts, wrong, stored.queues ?? []);
     draw_totals(totals, self, history.samples?.at(-1));
     nodes.draw(self, cluster, history.samples?.at(-1));
-    draw_database(database, self.database);
+    draw_database(database, self);
     fill(title, el('h2', 'Last hour', cluster && ' of the cluster'), no_response('Samples', history.notHeard));
     hour.draw(history);
     draw_backlogs(backlogs, longest);

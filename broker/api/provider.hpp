@@ -134,6 +134,7 @@ class database_provider {
  public:
   virtual ~database_provider() = default;
   virtual Database status() const = 0;
+  virtual void describe_space(Node&) const {}  // sets store_bytes and store_bytes_max
   virtual task<std::optional<operate::stored_client>> find_client(std::string id) = 0;
   // Also finds a shared subscription, by "$share/name/filter".
   virtual task<std::optional<operate::stored_client>> find_receiver(std::string name) = 0;

@@ -34,6 +34,13 @@ void look_at(const Node& n, Troubles& to) {
     add(to, "node",
         "the disk is full or failing: the node rejects messages that it would have to store",
         "free some space on the volume of node.data_dir, and see the log");
+  if (n.store_bytes_max() > 0 && n.store_bytes() >= n.store_bytes_max() * 3 / 4)
+    add(to, n.has_database() ? "database" : "node",
+        "the store is nearly full: the longest queues get no more messages",
+        n.has_database() ? "drain the spools of rules, drain or end sessions with long queues, or "
+                           "raise store.postgresql.bytes_max"
+                         : "drain or end sessions with long queues, or enlarge the volume and "
+                           "store.bytes_max");
   if (n.configuration_refused())
     add(to, "node", "the last reload was refused: the node runs with the previous configuration",
         "`dunlin check` lists the errors; fix them before the node restarts");
@@ -93,10 +100,6 @@ void look_at(const Database& d, Troubles& to) {
   if (d.bytes_max() > 0 && d.queued_bytes() >= d.bytes_max())
     add(to, "database", "the database is full: messages for persistent sessions are rejected",
         "drain or end sessions with long queues, or raise store.postgresql.bytes_max");
-  else if (d.bytes_max() > 0 && d.queued_bytes() >= d.bytes_max() * 3 / 4)
-    add(to, "database", "the database is nearly full: the longest queues get no more messages",
-        "drain the spools of rules, drain or end sessions with long queues, or raise "
-        "store.postgresql.bytes_max");
   look_at_durability(d, to);
   for (const FailedSession& s : d.failed_sessions())
     add(to, "database", "the session of " + s.name() + " has failed in the database: " + s.error(),

@@ -63,10 +63,6 @@ void add_database(const api::Database& d, std::vector<row>& to) {
     to.push_back({"  stored", number(d.offline_sessions()) + " offline sessions, " +
                                   number(d.queued_messages()) + " queued and " +
                                   number(d.delayed_messages()) + " delayed messages"});
-  if (d.has_heartbeat_age_ms())
-    to.push_back(
-        {"  size of messages",
-         bytes(d.queued_bytes()) + (d.bytes_max() > 0 ? " of " + bytes(d.bytes_max()) : "")});
 }
 
 std::string backlog_table(const api::Backlogs& all) {
@@ -129,6 +125,8 @@ std::string status_text(const node_status& s) {
        number(n.messages_in()) + " from clients, " + number(n.messages_out()) + " to clients"},
       {"retained messages", number(n.retained_messages())},
       {"memory", memory(n.overload())}};
+  if (n.store_bytes_max() > 0)
+    rows.push_back({"store", bytes(n.store_bytes()) + " of " + bytes(n.store_bytes_max())});
   if (s.forgotten > 0)
     rows.push_back({"forgotten messages",
                     number(s.forgotten) + ", unacknowledged; see limits.forget_waiting_after_ms"});

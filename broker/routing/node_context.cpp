@@ -3,6 +3,7 @@
 #include "base/wall_clock.hpp"
 #include "broker/mqtt/control_characters.hpp"
 #include "broker/operate/history/observer.hpp"
+#include "broker/routing/queues/directory.hpp"
 
 namespace dunlin {
 
@@ -10,7 +11,8 @@ core::store_space routing_context::disk_space() const {
   if (!queues || in_force().has_queue_cap()) return {};
   return {.used = {disk->count().waiting.load(std::memory_order_relaxed),
                    disk->count().waiting_bytes.load(std::memory_order_relaxed)},
-          .limit = {core::unlimited.messages, disk->space_max()}};
+          .limit = {core::unlimited.messages, disk->space_max()},
+          .reserved_bytes = queues->declared_bytes()};
 }
 
 void node_context::put(settings s) {

@@ -30,7 +30,7 @@ std::optional<long_queue> describe_queue(session& s) {
                      .is_connected = s.connection() != nullptr,
                      .length = length,
                      .room = core::room_left_of(length, s.deliveries().base(), queue_capacity(s),
-                                                s.storage().space(s)),
+                                                s.deliveries().space()),
                      .lifetime_s = s.state().expiry_s(),
                      .dropped = s.facts().drops.count};
   if (!b.is_connected)

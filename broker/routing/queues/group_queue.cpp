@@ -47,12 +47,13 @@ core::store_space group_queue::space() const {
   if (keys && (keys->queue_messages_max || keys->queue_bytes_max)) return {};
   core::store_space s = node_.disk_space();
   s.is_for_declared_group = was_declared_;
+  s.is_paced = members_.is_connected() && pacing_.holds_publishers(true);
   return s;
 }
 
 void group_queue::update_base() {
-  base_.follow(backlog_.waiting(), space(),
-               members_.is_connected() && pacing_.holds_publishers(true));
+  const core::store_space store = space();
+  base_.follow(backlog_.waiting(), store, store.is_paced);
 }
 
 bool group_queue::blocks() const {
@@ -119,6 +120,7 @@ void group_queue::admit(bool may_wait) {
     auto& [d, reports] = arrivals_.front();
     const core::amount one{1, d.msg->footprint()};
     const auto fits = [&](const core::amount& limit) {
+      if (!d.exempt && store.stops(backlog_.waiting().bytes)) return false;
       const core::amount length = backlog_.waiting() += one;
       return d.exempt || !(length - base_.value()).exceeds(limit) ||
              (!may_wait && store.takes(length));
@@ -192,6 +194,8 @@ void group_queue::run() {
   backlog_.write();
   status_->unfinished.store(length().messages > 0 ? 1 : 0);
   count();
+  const uint64_t declared_bytes = was_declared_ ? backlog_.waiting().bytes : 0;
+  node_.queues->note_declared(std::exchange(declared_bytes_, declared_bytes), declared_bytes);
 
   update_base();
   pacing_.update({.queue = {.now_ms = home_.now_ms(),

@@ -85,6 +85,7 @@ class group_queue {
   core::queue_base base_;
   std::deque<arrival> arrivals_;
   uint64_t arrival_bytes_ = 0;
+  uint64_t declared_bytes_ = 0;  // its part of queue_directory::declared_bytes()
   core::amount arrived_;                                         // since the last run()
   std::vector<std::pair<rule_pause, core::amount>> rule_costs_;  // likewise
   bool was_declared_ = false;  // so what waits outlives the members, until the queue is empty

@@ -311,6 +311,13 @@ queue_watch& deliveries::use_watch() {
 gate_listing* deliveries::gate() const { return watch_ ? watch_->gate() : nullptr; }
 core::amount deliveries::base() const { return watch_ ? watch_->base() : core::amount{}; }
 
+core::store_space deliveries::space() const {
+  core::store_space s = session_.storage().space(session_);
+  s.is_paced =
+      session_.connection() ? !watch_ || !watch_->pace().is_slow() : keeps_waiting_offline(session_);
+  return s;
+}
+
 void deliveries::begin_base() {
   if (!watch_ && session_.status().is_stored() &&
       queue_length(session_).exceeds(queue_capacity(session_) / 4))
@@ -348,7 +355,9 @@ void deliveries::update_status() {
     const size_t unsent = c->unsent(), low_bytes = session_.node().limits().output_low_bytes();
     const core::amount length = queue_length(session_);
     update_lag(unsent, length.messages);
-    if (watch_ || unsent > output_max(session_) ||
+    const bool needs_pace = length.bytes >= core::store_space::short_queue_bytes &&
+                            session_.storage().space(session_).stops(length.bytes);
+    if (watch_ || needs_pace || unsent > output_max(session_) ||
         (length.messages > 0 && length.exceeds(queue_capacity(session_) / 4)))
       use_watch().update(length);
     if (unsent > low_bytes) c->notify_when_drained(low_bytes);

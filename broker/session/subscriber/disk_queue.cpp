@@ -145,7 +145,7 @@ size_t room_in_memory(session_base& s, const core::amount& waiting, size_t most,
                       size_t taken_soon) {
   const guard::kept_memory& kept = s.node().guard.kept;
   const uint64_t size = std::max<uint64_t>(waiting.bytes / waiting.messages, 1);
-  const uint64_t half = kept.max_bytes() / 2, spare = (half - std::min(half, kept.bytes())) / 4;
+  const uint64_t spare = kept.spare_for_reads();
   if (spare / size >= most) return most;
   const uint64_t part = kept.queue_max(false) / std::max<size_t>(backlog_reader::count, 1);
   const size_t may_hold = std::max<size_t>(part / size, taken_soon) + 1;
@@ -293,11 +293,17 @@ size_t disk_queue::in_memory_max() const {
   return may_page || session_.node().guard.kept.is_short() ? 0 : front_messages;
 }
 
+bool disk_queue::is_stopped(uint64_t queue_bytes) const {
+  return queue_bytes >= core::store_space::short_queue_bytes &&
+         deliveries_.space().stops(queue_bytes);
+}
+
 // core::outgoing would drop what exceeds its limits, though a long queue has room for it.
 bool disk_queue::leaves_in_front(size_t size, const core::outgoing::limits& l) {
   const core::outgoing& first = session_.state().to_client;
   const uint64_t bytes = first.queued_bytes() + size;
   if (first.queued_messages() >= in_memory_max() || bytes > l.memory_max) return false;
+  if (is_stopped(first.queued_bytes() + left_bytes_)) return false;
   const bool fits = bytes + left_bytes_ <= std::min(l.bytes_max, l.memory_max);
   left_bytes_ += size;
   return fits || !session_.node().disk_space().has_long_queues();
@@ -318,6 +324,7 @@ bool disk_queue::take(core::delivery& d, const core::outgoing::limits& l, uint64
     if (rest_) length = d.share ? rest_->waiting().of_share(d.share) : whole_length(rest_);
     length +=
         {first.queued_messages() + 1 - gone.messages, first.queued_bytes() + size - gone.bytes};
+    if (is_stopped(length.bytes - size)) return true;
     return (length - deliveries_.base()).exceeds({l.messages_max, l.bytes_max}) &&
            !session_.node().disk_space().takes(length);
   };

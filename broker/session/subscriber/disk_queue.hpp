@@ -71,6 +71,7 @@ class disk_queue {
  private:
   size_t in_memory_max() const;
   size_t messages_to_read();
+  bool is_stopped(uint64_t queue_bytes) const;
   bool leaves_in_front(size_t size, const core::outgoing::limits& l);
   backlog& front() const;
   template <class F>

@@ -118,6 +118,59 @@ def test_the_longest_queues_stop_first(deploy):
     assert take(stored(node, "abandoned0"), 500)[:500] == list(range(500))
 
 
+@pytest.mark.parametrize("abandoned", ["old/{}", "$share/undeclared/old/{}"])
+def test_abandoned_queues_leave_a_declared_group_its_part(deploy, abandoned):
+    store_bytes, size, queues = 16 << 20, 50_000, 8
+    node = with_store_of(deploy, store_bytes, DECLARED)
+    for n in range(queues):
+        leave(deploy, node, f"abandoned{n}", abandoned.format(n))
+    leave(deploy, node, "lamp", "lamp")
+    device = clean(node, "device")
+    for n in range(store_bytes // size):
+        device.publish_acked(f"old/{n % queues}", "x" * size)
+    assert dropped(node) > 0
+
+    def use():
+        facts = json.loads(node.api.get("/api/v1/node")[1])
+        return facts["storeBytes"] / facts["storeBytesMax"]
+
+    wait_until(lambda: use() > 0.74, what=use)
+    assert use() < 0.8
+    status = dunlin(node, "status")[1]
+    assert re.search(r"\nstore +1[23]\.\d MB of 16\.8 MB", status), status
+    assert "nearly full" in status
+    jobs = store_bytes // 16 // size
+    assert [device.publish_acked("up/x", "x" * size) for _ in range(jobs)] == [0] * jobs
+    send(node, range(10), 10_000, "lamp")
+    assert take(stored(node, "lamp"), 10) == list(range(10))
+
+
+def test_a_declared_group_does_not_confine_sessions_to_short_queues(deploy):
+    store_bytes, size = 64 << 20, 100_000
+    node = with_store_of(deploy, store_bytes, DECLARED)
+    leave(deploy, node, "backend", "reports")
+    for first in range(0, 510, 10):  # to over three quarters
+        send(node, range(first, first + 10), size)
+    for n in range(16):
+        send(node, [n], size, "reports")
+    assert take(stored(node, "backend"), 16) == list(range(16))
+
+
+def test_expired_messages_between_lasting_ones_give_their_room_back(deploy):
+    node = deploy.single({})
+    leave(deploy, node, "backend", "up/#")
+    device, lasting = clean(node, "device"), range(0, 200, 10)
+
+    def report(n):
+        expiry = None if n in lasting else {"message_expiry": 1}
+        return wire.publish("up/x", str(n), 5, 1, device.next_pid(), props=expiry)
+
+    device.send(b"".join(map(report, range(200))))
+    assert {device.expect("puback").reason for _ in range(200)} == {0}
+    await_equal(lambda: total([node], "dunlin_messages_expired_total"), 180)
+    assert take(stored(node, "backend"), len(lasting)) == list(lasting)
+
+
 def test_a_cap_also_stops_a_queue_that_is_long_already(deploy):
     node = with_store_of(deploy, 16 << 20)
     leave(deploy, node, "backend", "up/#")

@@ -143,12 +143,11 @@ def test_a_room_takes_no_memory_and_stores_each_payload_once(deploy, members, co
         assert take(stored(node, name), count) == list(range(count))
 
 
-@deployments(DISK)
 @pytest.mark.parametrize(("window", "are_members"), [(2, False), (65_535, False), (65_535, True)])
 def test_a_returning_fleet_stays_within_the_message_memory(deploy, window, are_members):
     budget, count = 16 << 20, 100
     node = deploy.single({"limits": {"kept_memory_bytes": budget}})
-    names = [f"device{n}" for n in range(60)]
+    names = [f"device{n}" for n in range(100)]
     for name in [*names, "backend"]:
         offline(node, name, "all")
         if are_members:

@@ -14,7 +14,6 @@ using operate::receiver_backlog;
 
 receiver_backlog to_backlog(const postgresql::row& r, const topic_settings& topics,
                             const inbox::queue_limits& l) {
-  constexpr uint64_t row_bytes = 128;  // as in space_of()
   const auto count = [&r](size_t at) {
     return static_cast<uint64_t>(std::max<int64_t>(r[at].int64(), 0));
   };
@@ -35,11 +34,12 @@ receiver_backlog to_backlog(const postgresql::row& r, const topic_settings& topi
     b.blocks = space.is_for_declared_group && own->blocks;
     if (own && (own->queue_messages_max || own->queue_bytes_max)) space = {};
   }
+  space.is_paced = true;  // describe_backlogs() has applied the stop to its capacity
   b.drops_oldest = l.drops_oldest && !b.blocks;
   capacity.bytes = std::min(capacity.bytes, count(12));
   const core::amount base =
       space.has_long_queues() ? core::amount{count(5), count(6)} : core::amount{};
-  b.room = core::room_left_of(b.length, base, capacity, space, row_bytes);
+  b.room = core::room_left_of(b.length, base, capacity, space, inbox::queue_limits::row_bytes);
   return b;
 }
 
@@ -55,7 +55,7 @@ api::task<std::vector<receiver_backlog>> find_stored_backlogs(database_queries& 
   const postgresql::rows found = co_await queries.query(
       "describe_backlogs",
       postgresql::parameters(declared, static_cast<int64_t>(limits.total_bytes_max),
-                             limits.counts_spools));
+                             limits.counts_spools, static_cast<int64_t>(limits.space_max)));
   std::vector<receiver_backlog> all;
   for (const postgresql::row r : found) all.push_back(to_backlog(r, in_force->topics, limits));
   co_return all;

@@ -17,6 +17,7 @@ class stored_state final : public api::database_provider {
       : node_(n), db_(db), status_(status), queries_(status.queries()), sessions_(sessions) {}
 
   api::Database status() const override { return status_.describe(); }
+  void describe_space(api::Node& to) const override;
   api::task<std::optional<operate::stored_client>> find_client(std::string id) override {
     return queries_.find(id);
   }

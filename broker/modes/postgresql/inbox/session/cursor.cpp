@@ -27,7 +27,7 @@ cursor::cursor(const positions& at, bool sent_is_estimate, bool stored)
 
 bool cursor::has_room() const {
   return buffer_.size() < size_t{pages_} * shared_store::page_messages &&
-         buffer_bytes_ < size_t{pages_} * shared_store::page_bytes;
+         buffer_bytes_ < std::min(uint64_t{pages_} * shared_store::page_bytes, buffer_bytes_max_);
 }
 
 void cursor::announce(const chunk& c, int64_t offset_ms) {
@@ -36,7 +36,7 @@ void cursor::announce(const chunk& c, int64_t offset_ms) {
   if (c.last <= moved_end_) return;
   if (c.last - c.count == fetched_ && has_room())
     add(c, offset_ms);
-  else if (c.count == 0 || copies_bytes_ >= copies_bytes_max)
+  else if (c.count == 0 || copies_bytes_ >= copies_bytes_max || (!keeps_copies_ && !has_room()))
     fetch_end_ = std::max(fetch_end_, c.last);
   else if (copies_.try_emplace(c.last - c.count, c, offset_ms).second)
     copies_bytes_ += sizeof c + c.messages.size();

@@ -130,6 +130,7 @@ class session_link final : public session_hook, private subscription_rounds::eff
   uint64_t known_end() const;  // of the inbox, as far as this node knows
   void inbox_changed();
   bool may_send_from_inbox();
+  uint64_t limit_reads();
   void offer_room();
   bool waits_for_client() const;
   void measure_pace();
@@ -156,6 +157,7 @@ class session_link final : public session_hook, private subscription_rounds::eff
   bool awaits_purge_ = false, lost_subscription_at_connect_ = false;
   bool return_is_due_ = false;    // when aside_writes_ is 0
   bool awaits_copies_ = false;    // until check_waits()
+  bool awaits_memory_ = false;    // likewise
   bool is_discarded_ = false;     // its connection was closed before the CONNACK
   uint32_t groups_to_leave_ = 0;  // in rounds_
   uint32_t command_writes_ = 0;

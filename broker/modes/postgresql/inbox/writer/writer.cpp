@@ -171,6 +171,7 @@ void writer::send_append() {
   for (queue_change& c : request->groups) c.last_member = last_members_[c.id];
   const auto first_rows =
       static_cast<size_t>(std::ranges::count(request->queues, false, &queue_change::has_receipt));
+  request->yields = true;
   append_request second;
   if (first_rows >= co_.shared().skipping_rows_min) second = split_off_second(*request);
   appending_ = true;
@@ -184,6 +185,8 @@ void writer::send_part(std::shared_ptr<const append_request> request, append_req
   auto committed = [this, request, rest = std::move(second), all = std::move(earlier),
                     jobs = std::move(jobs),
                     sent_ms = co_.home().now_ms()](append_result result) mutable {
+    if (result.lacks_space)
+      return free_space(*request, std::move(rest), std::move(all), std::move(jobs));
     pace_.note_commit(sent_ms);
     announce(*request, result);
     group_gates_.committed(*request);
@@ -192,10 +195,49 @@ void writer::send_part(std::shared_ptr<const append_request> request, append_req
     if (skipped.empty() && rest.queues.empty() && rest.groups.empty() && rest.receipts.empty())
       return appended(all, std::move(jobs));
     add_skipped(rest, *request, skipped);
+    rest.yields = true;
     send_part(std::make_shared<const append_request>(std::move(rest)), {}, std::move(all),
               std::move(jobs));
   };
   co_.store().append(std::move(request), co_.reply<append_result>(std::move(committed)));
+}
+
+// The database's volume is full, so the messages wait. Acknowledgements and the ends of sessions
+// free space, and get a call of their own before each new attempt.
+void writer::free_space(append_request waiting, append_request second, append_result earlier,
+                        std::vector<job> jobs) {
+  progress_.take_back(waiting.queues);
+  progress_.take_back(second.queues);
+  std::vector<job> passing = take_jobs_without_writes(jobs);
+  append_builder b(0);
+  progress_.move_to(b, co_.home().now_ms(), 2 * rows_max);
+  auto request = std::make_shared<append_request>(std::move(b).finish());
+  request->limits = limits();
+  auto committed = [this, passing = std::move(passing), rest = std::move(second),
+                    next = std::make_shared<const append_request>(std::move(waiting)),
+                    all = std::move(earlier), jobs = std::move(jobs)](const append_result&) mutable {
+    finish(std::move(passing));
+    send_part(std::move(next), std::move(rest), std::move(all), std::move(jobs));
+  };
+  co_.store().append(std::move(request), co_.reply<append_result>(std::move(committed)));
+}
+
+// Those that follow no write of their session. Each leaves a job without effect in its place.
+std::vector<writer::job> writer::take_jobs_without_writes(std::vector<job>& waiting) {
+  std::vector<job> taken;
+  absl::flat_hash_set<source_key> writers;
+  const auto take = [&](job& j) {
+    if (j.writes() && j.from) writers.insert(j.sender());
+    if (j.writes() || !j.done || writers.contains(j.sender())) return;
+    if (j.extra.is_last) progress_.remove(j.extra.of.queue);
+    j.extra = {};
+    taken.push_back({.done = std::exchange(j.done, [] {})});
+  };
+  for (job& j : waiting) take(j);
+  for (auto& [sender, s] : sources_)
+    for (job& j : s.jobs) take(j);
+  for (auto& f : std::exchange(await_progress_, {})) taken.push_back({.done = std::move(f)});
+  return taken;
 }
 
 void writer::announce(const append_request& request, const append_result& result) {

@@ -142,6 +142,9 @@ class writer {
   void send_append();
   void send_part(std::shared_ptr<const append_request> request, append_request second,
                  append_result earlier, std::vector<job> jobs);
+  void free_space(append_request waiting, append_request second, append_result earlier,
+                  std::vector<job> jobs);
+  std::vector<job> take_jobs_without_writes(std::vector<job>& waiting);
   void announce(const append_request& request, const append_result& result);
   void wake_members(const std::vector<append_result::turn>& turns);
   void appended(const append_result& result, std::vector<job> jobs);

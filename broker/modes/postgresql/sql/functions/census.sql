@@ -69,7 +69,8 @@ BEGIN
 END $$;
 
 -- Those that the census has found, and the `declared` groups.
-CREATE FUNCTION describe_backlogs(declared uuid[], total_bytes_max bigint, counts_spools bool)
+CREATE FUNCTION describe_backlogs(declared uuid[], total_bytes_max bigint, counts_spools bool,
+                                  space_max bigint)
 RETURNS TABLE(receiver bytea, is_group bool, is_connected bool, length_messages bigint, length_bytes bigint,
               base_of_messages bigint, base_of_bytes bigint, oldest_s bigint, expires_in_s bigint,
               lifetime_s bigint, lost bigint, used bigint, room_bytes bigint)
@@ -91,6 +92,11 @@ BEGIN
     lifetime_s := coalesce(s.expiry_s, 0);
     lost := CASE WHEN s.drops_queue = s.queue THEN s.dropped ELSE 0 END;
     room_bytes := CASE WHEN is_connected THEN rooms.connected ELSE rooms.offline END;
+    IF NOT (CASE WHEN is_group THEN is_declared(s.id) OR has_member_that_keeps_up(s.id)
+                 ELSE is_connected AND s.pace = s.claim END) THEN
+      room_bytes := least(room_bytes, s.bytes - base_of_bytes
+        + greatest(short_queue_bytes() - s.bytes, space_left_to_sessions(space_max)));
+    END IF;
     RETURN NEXT;
   END LOOP;
 END $$;
