@@ -1,5 +1,8 @@
 #include "rules/definition.hpp"
 
+#include <algorithm>
+
+#include "broker/mqtt/topic.hpp"
 #include "rules/condition.hpp"
 
 namespace dunlin::rules {
@@ -15,6 +18,11 @@ std::vector<std::string> remote_filters_of(const proto::Rule& r) {
   std::vector<std::string> all;
   for (const auto& filter : r.topics()) all.push_back(r.remote_prefix() + filter);
   return all;
+}
+
+bool matches_topic(const proto::Rule& r, std::string_view topic) {
+  return std::ranges::any_of(filters_of(r),
+                             [topic](const std::string& f) { return mqtt::matches(f, topic); });
 }
 
 std::shared_ptr<const condition> condition_of(const proto::Rule& r) {
@@ -33,7 +41,8 @@ std::optional<std::string> bridged_topic(const proto::Rule& r, std::string_view 
   if (!topic.starts_with(from)) return std::nullopt;
   const std::string& to = inbound ? r.local_prefix() : r.remote_prefix();
   std::string other = std::string(to).append(topic.substr(from.size()));
-  if (other.empty() || other.size() > UINT16_MAX || (inbound && other.front() == '$'))
+  if (other.empty() || other.size() > UINT16_MAX || 
+      (inbound && other.front() == '$' && !matches_topic(r, other)))
     return std::nullopt;
   return other;
 }

@@ -1,14 +1,17 @@
 // Makes, changes, pauses and removes rules. They are items of the catalog, so they stay after a
 // restart and every node runs them (broker/node/backends/catalog_rules.hpp).
+#include <algorithm>
 #include <functional>
 #include <optional>
 
 #include "base/stable_hash.hpp"
 #include "broker/api/catalog_provider.hpp"
+#include "broker/api/node_features.hpp"
 #include "broker/api/routes.hpp"
 #include "broker/api/rule_provider.hpp"
 #include "broker/config/rule_json.hpp"
 #include "proto/api.pb.h"
+#include "rules/definition.hpp"
 
 namespace dunlin::api {
 namespace {
@@ -90,7 +93,19 @@ task<std::string> change_rule(provider& p, known_rule known, rule_editor edit) {
   co_return json;
 }
 
+// A node of 0.9 would leave such a rule out, and acknowledge its messages without it.
+feature_list features_of_rule(const std::string& json) {
+  const proto::Rule r = configuration::read_rule(json).value_or(proto::Rule());
+  const auto is_new = [&r](const std::string& filter) {
+    return (filter.starts_with('$') && !filter.starts_with("$SYS/")) ||
+           (r.type() == proto::Rule::INBOUND && r.has_queue() && !r.topics().empty());
+  };
+  if (std::ranges::none_of(rules::filters_of(r), is_new)) return {};
+  return {{"rule_topics", "run a rule with these topics", "upgrade it", "is too old"}};
+}
+
 task<response> put_rule(provider& p, request r) {
+  co_await require_of_all_nodes(p, features_of_rule(r.body));
   const auto edit = [&](const known_rule& known) -> result<std::string> {
     if (known.configured) return not_of_the_api(known);
     if (const auto conflict = check_rule_unchanged(r, known)) return *conflict;

@@ -90,6 +90,11 @@ bool is_reserved_for_server(std::string_view topic, std::string_view client_id) 
          (client_id.empty() || topic != std::string(gateway_prefix).append(client_id) + "/state");
 }
 
+bool has_reserved_level(std::string_view topic) {
+  const std::string_view level = topic.substr(0, topic.find('/'));
+  return level == "$SYS" || level == "$share" || level == "$delayed" || level == "$withheld";
+}
+
 bool matches(std::string_view filter, std::string_view topic) {
   if (filter.empty() || topic.empty()) return false;
   if (topic[0] == '$' && (filter[0] == '+' || filter[0] == '#')) return false;
