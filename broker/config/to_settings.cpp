@@ -113,6 +113,8 @@ topic_settings to_topics(const config& c) {
                                  .no_local = a.no_local(),
                                  .retain_as_published = a.retain_as_published(),
                                  .retain_handling = static_cast<uint8_t>(a.retain_handling())}});
+  for (const auto& l : from.lifetimes())
+    t.lifetimes.push_back({l.filter(), uint64_t{l.lifetime_s()} * 1000});
   if (from.metrics_size() > 0)
     t.meters = std::make_shared<metrics::topic_meters>(
         std::vector<std::string>(from.metrics().begin(), from.metrics().end()));

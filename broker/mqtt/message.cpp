@@ -117,6 +117,13 @@ std::string_view message::route() const {
   return has_route() ? properties().substr(route_offset() + encoded_route_key.size() + 2) : topic();
 }
 
+message_ptr message::with_lifetime(uint64_t expires_ms) const {
+  message_ptr made = under(topic());
+  made.m_->expires_ms_ = expires_ms;
+  made.m_->has_lifetime_ = true;
+  return made;
+}
+
 size_t encoded_size(const message& m, version v, const send_form& f) {
   const uint32_t n = remaining_length(m, v, f);
   return 1 + varint_size(n) + n;

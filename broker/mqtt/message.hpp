@@ -61,6 +61,9 @@ class message {
 
   // The same message with another topic.
   message_ptr under(std::string_view topic) const;
+  // The same message with an expiry that the node has chosen, and that only queues observe.
+  message_ptr with_lifetime(uint64_t expires_ms) const;
+  bool has_lifetime() const { return has_lifetime_; }
 
   std::string_view topic() const { return {body() + 2, topic_size_}; }
   std::string_view payload() const { return {body() + 2 + topic_size_, payload_size_}; }
@@ -152,7 +155,7 @@ class message {
   uint32_t properties_size_ = 0;
   uint16_t topic_size_ = 0;
   uint8_t qos_ = 0;
-  bool retain_ : 1 = false;
+  bool retain_ : 1 = false, has_lifetime_ : 1 = false;
   mutable bool relabeled_ : 1 = false, relabeled_p2p_ : 1 = false;
   mutable uint64_t number_ = 0;
   mutable uint64_t stamp_ = 0;

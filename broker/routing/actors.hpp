@@ -158,6 +158,10 @@ struct reply_to {
 // A shard or the storage has applied a change of the session's subscriptions.
 struct subscribed {
   reply_to to;
+  // Whether this shard has more retained messages for the session. `ends` follows the last page.
+  enum class feed : uint8_t { unchanged, begins, ends };
+  feed retained = feed::unchanged;
+  uint16_t shard = 0;
 };
 
 // -- sessions -----------------------------------------------------------------

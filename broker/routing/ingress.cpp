@@ -136,6 +136,7 @@ void ingress::route(rules::inject& in, const caf::typed_response_promise<rules::
     }
     publish_item item{std::move(msg), slot++, std::move(route)};
     r.omit_control_properties(item);
+    router::give_lifetime(node_, item);  // now, because the report knows the message by its address
     if (from.report) from.report->add(item.msg, item.slot);
     r.add(node_, std::move(item));
   }

@@ -22,6 +22,23 @@ std::optional<char32_t> router::split_control_properties(publish_item& item) {
   return found;
 }
 
+// A retained message is a state: a resumed session that missed it would never get it.
+void router::give_lifetime(const routing_context& n, publish_item& item) {
+  const mqtt::message& m = *item.msg;
+  if (m.retain() || item.delay_s != 0 || m.expires_ms() != mqtt::message::never) return;
+  for (const topic_lifetime& l : n.in_force().topics.lifetimes)
+    if (mqtt::matches(l.filter, item.routed_to())) {
+      item.msg = m.with_lifetime(net::reactor::current()->now_ms() + l.ms);
+      return;
+    }
+}
+
+void router::give_lifetimes(const routing_context& n, const core::publisher& from) {
+  if (from.what == core::publisher::kind::peer) return;  // the publisher's node has decided
+  for (const size_t to : touched_)
+    for (publish_item& item : batches_[to]) give_lifetime(n, item);
+}
+
 void router::report_omitted(const core::publisher& from) {
   for (const char32_t c : std::exchange(omitted_, {}))
     if (net::reactor* home = net::reactor::current())

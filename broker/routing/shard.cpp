@@ -361,6 +361,7 @@ void shard::publish_delayed() {
     publish_item item{std::move(e.msg), core::incoming::no_slot, {}};
     if (const auto c = router::split_control_properties(item))
       report_control_character(home(), e.publisher, *c, character_place::property);
+    router::give_lifetime(node_, item);
     if (node_topology::p2p_target(item.msg->topic()).empty()) {
       publish_one(item, e.publisher, 1, nobody_waits);
     } else {
@@ -408,10 +409,14 @@ void shard::subscribe(const subscribe_to& s) {
 // Answers the session when the other nodes know the subscription, which may have ended by then. Its
 // retained messages follow.
 void shard::confirm(const subscribe_to& s) {
-  if (s.reply) send(s.who, subscribed{s.reply});
-  if (!s.send_retained || !s.group.empty() || !retained_.messages().may_match(s.filter.view()))
-    return;
-  if (!index_.contains(s.filter.view(), outbox_.find(s.status))) return;
+  const bool has_feed = s.send_retained && s.group.empty() &&
+                        retained_.messages().may_match(s.filter.view()) &&
+                        index_.contains(s.filter.view(), outbox_.find(s.status));
+  if (s.reply)
+    send(s.who,
+         subscribed{s.reply, has_feed ? subscribed::feed::begins : subscribed::feed::unchanged,
+                    static_cast<uint16_t>(home().index())});
+  if (!has_feed) return;
   feeds_.add(s.status, {s.filter, {s.options.qos, s.id}});
   next_page_.ask();
 }
@@ -526,7 +531,9 @@ void shard::unsubscribe(unsubscribe_from& u) {
       index_.remove(u.filter.view(), t);
       --t->uses;
     }
+    const bool had_jobs = feeds_.has_jobs(u.status);
     feeds_.stop(u.status, u.filter.view());
+    if (had_jobs && !feeds_.has_jobs(u.status)) end_feed(*t);
   } else if (group* g = groups_.find(u.group, u.filter)) {
     group::member* m = g->find(u.status);
     if (m && m->is_withheld != u.is_withheld) m = nullptr;

@@ -161,6 +161,7 @@ class shard : public pinned<shard_actor::base> {
   // -- retained messages (shard_retained.cpp) --
   void tell_feeds(const publish_item& item, const core::publisher& from);
   void feed();
+  void end_feed(const session_target& t);
   void on(const got_late& g);
   void on(const read_retained& r);
   // `only`: null: for all sessions.

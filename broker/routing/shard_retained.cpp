@@ -58,9 +58,14 @@ void shard::feed() {
     messages -= asked - b.messages;
     topics = b.topics > 0 ? b.topics - 1 : 0;
     if (t) outbox_.send_pending(*t, page.number, home().index());
+    if (const session_target* to = page.is_last ? outbox_.find(page.to) : nullptr) end_feed(*to);
   }
   retained_.count();  // messages that have expired were dropped
   if (feeds_.runnable()) next_page_.ask();
+}
+
+void shard::end_feed(const session_target& t) {
+  send(t.who, subscribed{{}, subscribed::feed::ends, static_cast<uint16_t>(home().index())});
 }
 
 void shard::on(const read_retained& r) {

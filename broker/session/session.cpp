@@ -180,9 +180,18 @@ caf::invoke_message_result session::consume(caf::mailbox_element& m) {
 }
 
 void session::take(deliver& d) {
+  if (own_copies* own = client_.own_copies(); own && !past_.include(d)) [[unlikely]]
+    status_.arriving.fetch_sub(own->hold(d));
   if (hook_ && hook_->intercept(d)) return;
   deliveries_.receive(d, phase_ == phase::forgotten);
   if (hook_) hook_->delivered();
+}
+
+void session::take_back(std::vector<core::delivery> held) {
+  if (held.empty()) return;
+  status_.arriving.fetch_add(static_cast<uint32_t>(held.size()));
+  deliver d{std::move(held)};
+  take(d);
 }
 
 void session::take(accepted& a) {
@@ -200,6 +209,7 @@ void session::take(accepted& a) {
 }
 
 void session::on(subscribed& s) {
+  if (s.retained != subscribed::feed::unchanged) client_.note_feed(s);
   switch (s.to.who) {
     case reply_to::part::client:
       return client_.shard_answered(s.to.request);
@@ -346,7 +356,7 @@ void session::start_traffic(const connect_request& r, bool present, bool discard
   if (!discarded) suspensions(client_).begin();
   deliveries_.connect(r);
   announce_member(*this);
-  auto_subscribe(*this);
+  client_.subscribe_automatically();
   if (node_.commands) command_link::connect(*this, present);
   if (trace_) trace_->sent();
   client_.start_reading();
@@ -364,6 +374,7 @@ void session::disconnect(departure how, reason code, std::string_view why) {
   const bool is_sent_away = node_.draining.load() || code == reason::use_another_server;
   client_.end_holding(!is_sent_away, how == departure::taken_over);
   if (trace_) trace_->sent();
+  if (client_.release_connack() && how == departure::lost) hook_->connack_lost();
   connection()->discard_held_output();
   auto& counters = home().count();
   if (how == departure::by_server || how == departure::taken_over) {
@@ -385,6 +396,8 @@ void session::disconnect(departure how, reason code, std::string_view why) {
   report_presence(*this, rules::client_event_kind::tcpclean);
   const auto withheld = client_.login() ? client_.login()->take_withheld() : nullptr;
   if (withheld) withheld->take_queued();
+  std::vector<core::delivery> held;
+  if (own_copies* own = client_.own_copies()) held = own->take_held();
   client_.disconnect(how, code);
   connection_ = nullptr;
   state_.disconnected(home().now_ms());
@@ -392,6 +405,7 @@ void session::disconnect(departure how, reason code, std::string_view why) {
   timer_.cancel();
   deliveries_.disconnect();
   if (withheld) withheld->return_to_queue();
+  take_back(std::move(held));
   state_.from_client.disconnect();
   // With any other code the client wants its will published [MQTT-3.1.2-10, 3.14.4-3].
   if (how == departure::by_client && code == reason::success) drop_will(*this);

@@ -227,6 +227,8 @@ void cursor::send_one(entry e, core::outgoing& to_client, const policy& p, std::
     ++t.queued;
     t.drop(e.what, dropped);
   }
+  if (p.sets_aside && !dropped && !was_sent && !is_released && (*p.sets_aside)(e.what))
+    return to_client.skip();
   // A retransmission must not replace what the replay knows of a later message on its topic.
   if (p.replay && e.what.msg && !dropped && !was_sent && e.what.share == 0) {
     if (!e.what.exempt)

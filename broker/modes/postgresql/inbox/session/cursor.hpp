@@ -84,6 +84,8 @@ class cursor {
     bool is_slow = false;    // the client loses QoS 0 messages while its output is full
     retained_replay* replay = nullptr;
     std::vector<uint32_t>* unsendable = nullptr;  // gets the share of a message that is dropped
+    // True: it has set this unsent message aside. Null: none has to wait.
+    const std::function<bool(const core::delivery&)>* sets_aside = nullptr;
   };
   // Sends what the client's window allows.
   void send(core::outgoing& to_client, const policy& p, std::string& out, core::tally& t);

@@ -80,6 +80,7 @@ class session_link final : public session_hook, private subscription_rounds::eff
 
   // -- as the hook --
   bool intercept(deliver& d) override;
+  bool sends_retained() const override { return replay_ != nullptr; }
   void window_changed() override;
   bool defers_pubrel(bool known) override;
   void await_commit(uint32_t number) override;
@@ -90,6 +91,8 @@ class session_link final : public session_hook, private subscription_rounds::eff
   bool keeps_receipts() const override { return true; }
   bool defers_pubcomp(uint16_t packet_id, bool known) override;
   bool reads_ahead() const override { return true; }
+  // Otherwise its retry would get Session Present, and the client might never subscribe.
+  void connack_lost() override { is_discarded_ = true; }
   bool defers_close() override;
   void command_write_begins() override { ++command_writes_; }
   void command_write_ended() override {

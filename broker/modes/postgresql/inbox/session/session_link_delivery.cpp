@@ -121,6 +121,7 @@ void session_link::inbox_changed() {
   if (!session_.connection()) return;
   refill();
   session_.deliveries().update_flow();
+  session_.client_side().check_own_copies();
 }
 
 // While the session leaves a group, the database takes that group's unsent messages back.
@@ -169,6 +170,18 @@ void session_link::refill() {
   core::tally t;
   std::vector<uint32_t> unsendable;
   p.unsendable = &unsendable;
+  // Retained copies get later positions than a message that has to wait for them. What a
+  // suspension has set aside must not return with it.
+  std::function<bool(const core::delivery&)> sets_aside;
+  const client& from = session_.client_side();
+  if (own_copies* own = from.own_copies(); own && !(from.login() && from.login()->withheld())) {
+    sets_aside = [this, own](const core::delivery& d) {
+      const bool waits = own->admit(d);
+      if (waits) set_aside(d);
+      return waits;
+    };
+    p.sets_aside = &sets_aside;
+  }
   cursor_.send(session_.state().to_client, p, out, t);
   for (const uint32_t share : unsendable) session_.node().share_drops.add(share, 1);
   session_.home().count().published.add(t.queued);
