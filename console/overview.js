@@ -78,10 +78,15 @@ function draw_database(place, {database: d, storeBytes, storeBytesMax}) {
 
 const time_or_dash = (seconds) => (seconds === undefined ? '–' : duration(seconds));
 
-function draw_backlogs(place, {backlogs = []}) {
-  fill(place, backlogs.length > 0 && [el('h2', 'Longest backlogs'),
-    table('', ['Receiver', 'Messages', 'Size', 'Oldest', 'Room for', 'Full in', 'Expires in', 'Dropped'], backlogs.map((b) => [
-      b.kind === 'queue' ? queue_link(b.name) : receiver_link(b.name, b.kind === 'group'), number(b.messages), bytes(b.bytes),
+const receiver_state = (b) => (b.connected ? 'connected' : 'offline');
+
+function draw_backlogs(place, {backlogs = [], onlyThisNode}) {
+  const head = ['Receiver', 'State', 'Messages', 'Size', 'Oldest', 'Room for', 'Full in', 'Expires in', 'Dropped'];
+  fill(place, (backlogs.length > 0 || onlyThisNode) && [el('h2', 'Longest backlogs', onlyThisNode && ' of this node'),
+    onlyThisNode && el('p.hint', backlogs.length === 0 && 'None. ', 'Without a database, each node lists only its own.'),
+    backlogs.length > 0 && table('', head, backlogs.map((b) => [
+      ...(b.kind === 'queue' ? [queue_link(b.name), '–'] : [receiver_link(b.name, b.kind === 'group'), receiver_state(b)]),
+      number(b.messages), bytes(b.bytes),
       time_or_dash(b.oldestS), b.roomMessages === undefined ? '–' : count(b.roomMessages, 'message'), time_or_dash(b.fullInS),
       time_or_dash(b.expiresInS), number(b.dropped)]))]);
 }

@@ -12,6 +12,11 @@ std::optional<uint64_t> expires_in_s(const rules::topic_status& t) {
   return t.retention_s - std::min(t.retention_s, t.unread_age_s);
 }
 
+std::optional<core::room_left> room_of_expired_group(const rules::topic_status& t) {
+  if (t.expired_group.empty()) return std::nullopt;
+  return core::room_left{.in_capacity = {t.room_messages, t.room_bytes}};
+}
+
 std::vector<operate::receiver_backlog> unread_of(const std::vector<rules::topic_status>& topics) {
   std::vector<operate::receiver_backlog> all;
   for (const rules::topic_status& t : topics)
@@ -19,10 +24,12 @@ std::vector<operate::receiver_backlog> unread_of(const std::vector<rules::topic_
       all.push_back({.of = operate::receiver_backlog::kind::queue,
                      .name = t.name,
                      .length = {t.unread, t.bytes / t.messages * t.unread},
+                     .room = room_of_expired_group(t),
                      .oldest_age_s = t.unread_age_s,
                      .expires_in_s = expires_in_s(t),
                      .lifetime_s = t.retention_s,
-                     .dropped = t.expired});
+                     .dropped = t.expired,
+                     .expired_group = t.expired_group});
   return all;
 }
 
@@ -30,7 +37,7 @@ task<> measure_receiver_backlogs(provider& p) {
   const uint64_t now_ms = p.monotonic_ms();
   auto measurement = p.database ? p.database->backlogs() : p.topics->backlogs();
   const auto all = co_await attempt(std::move(measurement));
-  if (all) p.backlogs.update(*all, now_ms);
+  if (all) p.backlogs.update(all->listed, now_ms, all->others);
 }
 
 task<> measure_queue_backlogs(provider& p) {
@@ -48,14 +55,17 @@ task<> keep_measuring(provider& p, task<> (*measure)(provider&)) {
   }
 }
 
-task<Backlogs> list_backlogs(provider& p, request) { co_return p.backlogs.show(); }
+task<Backlogs> list_backlogs(provider& p, request) {
+  Backlogs all = p.backlogs.show();
+  all.set_only_this_node(p.cluster && !p.database);
+  co_return all;
+}
 
 }  // namespace
 
 task<> watch_backlogs(provider& p) {
   std::vector<task<>> loops;
-  if (p.configuration()->values.store().sessions() != proto::Store::MEMORY)
-    loops.push_back(keep_measuring(p, measure_receiver_backlogs));
+  loops.push_back(keep_measuring(p, measure_receiver_backlogs));
   if (p.queue) loops.push_back(keep_measuring(p, measure_queue_backlogs));
   return when_all(std::move(loops));
 }
@@ -63,8 +73,8 @@ task<> watch_backlogs(provider& p) {
 void add_backlogs(router& r, provider& p) {
   r.add("GET", "/api/v1/backlogs", right::read, with(p, list_backlogs))
       .describe(
-          "The ten longest backlogs of the node, or with PostgreSQL of the cluster, and the unread "
-          "messages that the embedded queue will soon delete.");
+          "The ten longest backlogs of the node, or with PostgreSQL of the cluster, the unread "
+          "messages that the embedded queue will soon delete, and the sum of other queues at risk.");
 }
 
 }  // namespace dunlin::api

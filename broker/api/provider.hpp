@@ -108,7 +108,7 @@ class topic_provider {
   // Whether the disk has stored all changes so far; true without one. It may take any time.
   virtual task<bool> await_disk() = 0;
   // The candidates for provider::backlogs, on the disk. It may take any time.
-  virtual task<std::vector<operate::receiver_backlog>> backlogs() = 0;
+  virtual task<operate::backlog_survey> backlogs() = 0;
 };
 
 // The other nodes: broker/node/providers/cluster_access.hpp.
@@ -151,7 +151,7 @@ class database_provider {
   virtual task<Shares> shares(share_query what) = 0;
   virtual bool has_share_queues() const = 0;
   virtual void release_queue(const Share& share) = 0;
-  virtual task<std::vector<operate::receiver_backlog>> backlogs() = 0;
+  virtual task<operate::backlog_survey> backlogs() = 0;
 };
 failure database_error(const absl::Status& s);  // 503
 

@@ -250,11 +250,15 @@ void add_refusal_troubles(const std::string& rule, const std::string& cause, Tro
 void add_backlog_troubles(const Backlogs& all, Troubles& to) {
   for (const Backlog& b : all.backlogs()) {
     const std::string queue = "the queue of " + b.name();
-    const std::string remedy =
-        b.connected() ? "make the receiver faster" : "start the receiver, or remove it";
+    const std::string remedy = b.connected() ? "make the receiver faster" : "start the receiver";
     const std::string loss =
         b.blocks() ? "its publishers are refused or wait" : "it drops acknowledged messages";
-    if (b.warning() == "full")
+    if (b.has_expired_group())
+      add(to, "backlogs",
+          absl::StrCat("the embedded queue will delete messages of ", b.name(),
+                       " that the expired group ", b.expired_group(), " has not read"),
+          "start its consumer. If it is gone for good, use `dunlin queue remove-group`");
+    else if (b.warning() == "full")
       add(to, "backlogs", absl::StrCat(queue, " is full: ", loss),
           remedy + ", or give it more room");
     else if (b.warning() == "filling")
@@ -264,9 +268,15 @@ void add_backlog_troubles(const Backlogs& all, Troubles& to) {
       add(to, "backlogs", "the embedded queue will delete unread messages of " + b.name(),
           "start their consumer. If embedded_queue.retention_s is set, raise or remove it");
     else if (b.warning() == "expiring")
-      add(to, "backlogs", "the session of " + b.name() + " will expire with a long queue",
-          "connect the client before its deadline");
+      add(to, "backlogs", "the messages for " + b.name() + " will expire",
+          remedy + " before the deadline");
   }
+  if (all.queues_at_risk() > 0)
+    add(to, "backlogs",
+        absl::StrCat("short queues are filling up or will expire (queues: ",
+                     static_cast<uint64_t>(all.queues_at_risk()),
+                     ", messages: ", static_cast<uint64_t>(all.messages_at_risk()), ")"),
+        "abandoned devices cause this. Check that no backend is among the backlogs");
 }
 
 void add_recent_troubles(Troubles& to) {

@@ -38,6 +38,7 @@ uint32_t expiry_s(const mqtt::message& m, int64_t clock_ms);
 struct stored_message {
   mqtt::message_ptr msg = {};
   uint64_t number = 0;
+  uint32_t expires_s = 0;  // with `number`: as in long_queue::stored
 };
 
 class long_queue {
@@ -77,7 +78,7 @@ class long_queue {
   uint64_t bytes() const { return stored_bytes_ + recent_bytes_; }
   uint64_t bytes_in_memory() const { return recent_bytes_; }
   stored_message oldest() const {
-    if (!stored_.empty()) return {.number = stored_[0].number};
+    if (!stored_.empty()) return {.number = stored_[0].number, .expires_s = stored_[0].expires_s};
     return recent_.empty() ? stored_message{} : stored_message{recent_[0].msg};
   }
 

@@ -112,8 +112,11 @@ class message {
   enum class searched : uint8_t { memory = 1, database = 2 };
   bool is_unmatched_after(searched side) const {
     const auto bit = static_cast<uint64_t>(side);
-    return std::atomic_ref(number_).fetch_or(bit, std::memory_order_relaxed) == (bit ^ 3);
+    return (std::atomic_ref(number_).fetch_or(bit, std::memory_order_relaxed) & 3) == (bit ^ 3);
   }
+  // Likewise, a shard tells the inbox writer of a receiver without an inbox.
+  void note_other_receiver() const { std::atomic_ref(number_).fetch_or(4); }
+  bool has_other_receiver() const { return (std::atomic_ref(number_).load() & 4) != 0; }
   // The bytes that it takes in memory; queue limits count them.
   size_t footprint() const {
     return sizeof(message) + 2 + topic_size_ + payload_size_ + properties_size_;

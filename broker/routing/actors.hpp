@@ -141,9 +141,10 @@ struct deliver {
 };
 // The session can take messages again: its publishers need not wait any longer.
 struct drained {
-  receiver_status* receiver = nullptr;  // null: a gate has granted one batch, afterwards
+  receiver_status* receiver = nullptr;  // null: a gate or a delivery_report ends an obligation
   uint64_t obligation = 0;
   bool has_waited = false;
+  std::vector<core::refusal> refusals = {};
 };
 
 // The part of a session that waits for a response, and its own number for the request.

@@ -266,6 +266,8 @@ void shard::publish(publish_batch& b, const caf::strong_actor_ptr& from) {
   }
   if (last_.is_noted) [[unlikely]]
     note_topic(item, from, taken, refusals);
+  if (item.for_inboxes && from.hears_of_drops && has_receiver_outside_inboxes(from)) [[unlikely]]
+    item.msg->note_other_receiver();
   const bool for_all = item.msg->retain() && kept;
   if (leaves && for_all && retained_.fence().withhold(item)) [[unlikely]] {
     if (!taken && !peers_->none()) return;
@@ -289,6 +291,20 @@ void shard::publish(publish_batch& b, const caf::strong_actor_ptr& from) {
   }
   if (item.msg->retain() && !feeds_.empty()) [[unlikely]]
     tell_feeds(item, from);
+}
+
+// Of a QoS 1 or 2 message to the last topic.
+[[gnu::noinline]] bool shard::has_receiver_outside_inboxes(const core::publisher& from) {
+  const auto uses_inbox = [this](const entry& e) {
+    if (e.to->what == destination::kind::session)
+      return static_cast<session_target&>(*e.to).has_inbox && e.options.qos > 0;
+    if (e.to->what != destination::kind::shared_group || !batch_routes_) return false;
+    const auto& g = static_cast<group&>(*e.to);
+    return batch_routes_->has_group(g.name.view(), g.filter.view());
+  };
+  return !last_.direct_peers.empty() || std::ranges::any_of(last_.entries, [&](const entry& e) {
+    return !uses_inbox(e) && takes(e, from);
+  });
 }
 
 // Every shard has the filters of all rules.

@@ -125,6 +125,7 @@ class shard : public pinned<shard_actor::base> {
   static bool takes(const entry& e, const core::publisher& from);
   void route(const entry& e, const publish_item& item, const core::publisher& from,
              size_t expected);
+  bool has_receiver_outside_inboxes(const core::publisher& from);
   void publish_to_rules(const publish_item& item, const core::publisher& from);
   void route_to_rule(rule_target& r, const publish_item& item, const core::publisher& from);
   void route_to_group(group& g, const publish_item& item, const core::publisher& from,

@@ -478,6 +478,7 @@ void client::send_batches(uint64_t read_ns, bool was_idle) {
   core::publisher from = session_.publisher();
   from.was_idle = was_idle;
   from.is_admitted = true;
+  from.hears_of_drops = is_v5(session_);
   from.queue = session_.status().queue.load(std::memory_order_relaxed);
   if (user_is_checked_ && session_.node().rules_want_user_names.load(std::memory_order_relaxed))
     from.user_name = session_.state().shared_user_name();

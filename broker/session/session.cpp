@@ -21,6 +21,7 @@
 #include "broker/session/observe/user_index.hpp"
 #include "broker/session/ownership/wills.hpp"
 #include "broker/session/replies.hpp"
+#include "broker/session/subscriber/backlog_census.hpp"
 #include "broker/session/subscriber/expiry_sweep.hpp"
 #include "broker/session/subscriber/group_loans.hpp"
 #include "broker/session/subscriber/shared_return.hpp"
@@ -511,6 +512,7 @@ uint32_t session::begin_with(core::session_copy& c, reply_to reply) {
   home().count().subscriptions.add(core::restore(state_, c, home().now_ms()));
   user_index::add(*this);
   expiry_sweep::watch_queue(*this);
+  backlog_census::note(*this);
   if (is_new_here) storage().head_changed(*this);
   return subscribes ? subscribe_again(*this, reply) : 0;
 }

@@ -9,6 +9,7 @@ void add_counters(const rule_status& from, rule_status& to) {
   to.sent += from.sent;
   to.dead_letters += from.dead_letters;
   to.expired += from.expired;
+  to.dropped += from.dropped;
   to.damaged += from.damaged;
   to.omitted_properties += from.omitted_properties;
   if (from.last_error_ms <= to.last_error_ms) return;

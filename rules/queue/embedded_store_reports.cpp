@@ -1,5 +1,6 @@
 // What the store tells of its topics: their state, and why a topic is full.
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "rules/queue/embedded_store.hpp"
@@ -39,13 +40,20 @@ std::vector<topic_status> embedded_store::describe(time_point now) const {
     to.messages = t.next - t.first;
     to.bytes = t.bytes;
     to.expired = t.expired;
-    const auto is_behind = [](const auto& a, const auto& b) {
-      return std::pair(!a.second.holds_back(), a.second.low) <
-             std::pair(!b.second.holds_back(), b.second.low);
-    };
-    const auto last = std::ranges::min_element(t.groups, is_behind);
-    const bool has_reader = last != t.groups.end() && last->second.holds_back();
-    const auto [unread, age_ms] = backlog_of(topic, has_reader ? last->first : "", now);
+    const auto last = std::ranges::min_element(t.groups, {}, [](const auto& g) {
+      return std::tuple(!g.second.established, g.second.low, g.second.away);
+    });
+    const bool has_group = last != t.groups.end() && last->second.established;
+    const bool has_reader =
+        std::ranges::any_of(t.groups, [](const auto& g) { return holds_back(g.second); });
+    const auto [unread, age_ms] = backlog_of(topic, has_group ? last->first : "", now);
+    if (has_group && last->second.away && unread > 0) {
+      const uint64_t kept = t.next - std::max(last->second.low, t.first);
+      const auto left_of = [](uint64_t most, uint64_t used) { return most - std::min(most, used); };
+      to.expired_group = last->first;
+      to.room_messages = left_of(limits_.messages_max(), kept);
+      to.room_bytes = left_of(limits_.bytes_max(), t.bytes / to.messages * kept);
+    }
     // Groups that are away lose their old messages when the topic is full.
     const bool fills =
         to.messages > limits_.messages_max() / 2 || to.bytes > limits_.bytes_max() / 2;

@@ -129,8 +129,8 @@ struct fake_topic_provider : api::topic_provider {
   api::task<api::Shares> shares(api::share_query what) override { return on_shares.run(what); }
   void release_queue(const api::Share&) override {}
   api::task<bool> await_disk() override { co_return true; }
-  api::task<std::vector<operate::receiver_backlog>> backlogs() override {
-    return ready<std::vector<operate::receiver_backlog>>();
+  api::task<operate::backlog_survey> backlogs() override {
+    return ready<operate::backlog_survey>();
   }
 
   hook<operate::published, operate::publication> on_publish;
@@ -173,8 +173,8 @@ struct fake_database_provider : api::database_provider {
   api::task<api::Shares> shares(api::share_query) override { return ready<api::Shares>(); }
   bool has_share_queues() const override { return false; }
   void release_queue(const api::Share&) override {}
-  api::task<std::vector<operate::receiver_backlog>> backlogs() override {
-    return ready<std::vector<operate::receiver_backlog>>();
+  api::task<operate::backlog_survey> backlogs() override {
+    return ready<operate::backlog_survey>();
   }
 
   hook<found_client, std::string> on_find_client;

@@ -1,6 +1,7 @@
 #include "broker/routing/queues/group_queue.hpp"
 
 #include <algorithm>
+#include <bit>
 #include <utility>
 
 #include "base/log.hpp"
@@ -140,7 +141,9 @@ void group_queue::admit(bool may_wait) {
     // While the disk fails, messages cannot leave the memory.
     const bool lacks_memory = is_refused && !d.exempt && node_.guard.kept.is_short();
     if (reports)
-      for (const auto& r : *reports) r->note(*d.msg, is_taken && !lacks_memory);
+      for (const auto& r : *reports) 
+        r->note(*d.msg, r->is_of_client() ? is_taken || !store.has_long_queues()
+                                          : is_taken && !lacks_memory);
     arrival_bytes_ -= one.bytes;
     if (is_taken && !lacks_memory)
       backlog_.add(std::move(d));
@@ -193,6 +196,9 @@ void group_queue::run() {
   backlog_.let_go(is_connected);
   backlog_.write();
   status_->unfinished.store(length().messages > 0 ? 1 : 0);
+  // A group that blocks its publishers drops nothing.
+  status_->length_bits.store(static_cast<uint8_t>(blocks() ? 0 : std::bit_width(length().bytes)),
+                             std::memory_order_relaxed);
   count();
   const uint64_t declared_bytes = was_declared_ ? backlog_.waiting().bytes : 0;
   node_.queues->note_declared(std::exchange(declared_bytes_, declared_bytes), declared_bytes);

@@ -29,6 +29,7 @@ class group_queue {
 
   const group_name& name() const { return name_; }
   borrowers& members() { return members_; }
+  const borrowers& members() const { return members_; }
   core::amount length() const;  // without what members hold
   bool is_declared() const;
   bool blocks() const;  // its publishers when it is full, and so drops nothing

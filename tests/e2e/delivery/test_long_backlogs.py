@@ -26,6 +26,17 @@ def send(node, numbers, size=100, topic="up/x"):
     burst(clean(node, "fleet"), ((topic, str(n).ljust(size)) for n in numbers))
 
 
+def offer(node, numbers, size, topic):
+    """Like send(), to receivers that may drop. Returns how many messages they have taken."""
+    fleet = clean(node, "fleet")
+    fleet.send(
+        b"".join(wire.publish(topic, str(n).ljust(size), 5, 1, fleet.next_pid()) for n in numbers)
+    )
+    reasons = [fleet.expect("puback").reason for _ in numbers]
+    assert set(reasons) <= {0, 0x97}
+    return reasons.count(0)
+
+
 def leave(deploy, node, client_id, topic_filter):
     offline(node, client_id, topic_filter)
     wait_until(lambda: not deploy.database or owners(deploy.database) == "0", what="released")
@@ -104,10 +115,11 @@ def test_the_longest_queues_stop_first(deploy):
 
     kept = []
     for n in range(4):
-        before = dropped(node)
+        before, accepted = dropped(node), 0
         for first in range(0, 1500, 20):
-            send(node, range(first, first + 20), size, f"up/{n}")
-        kept.append(1500 - (dropped(node) - before))
+            accepted += offer(node, range(first, first + 20), size, f"up/{n}")
+        assert accepted == 1500 - (dropped(node) - before)
+        kept.append(accepted)
     assert 0.4 * store_bytes < kept[0] * size < 0.65 * store_bytes
     assert kept == sorted(kept, reverse=True)
 

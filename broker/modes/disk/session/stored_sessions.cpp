@@ -20,6 +20,7 @@
 #include "broker/session/connect/unwanted_messages.hpp"
 #include "broker/session/connect/withheld.hpp"
 #include "broker/session/ownership/registry.hpp"
+#include "broker/session/subscriber/backlog_census.hpp"
 #include "broker/session/subscriber/disk_queue.hpp"
 #include "broker/session/subscriber/shared_return.hpp"
 
@@ -117,7 +118,7 @@ session& restore(registry& r, store::stored_session s) {
     drop_p2p_messages(made);
     store_head(made);
   }
-  disk_storage::of(made.node()).note_length(made);
+  backlog_census::note(made);
   return made;
 }
 

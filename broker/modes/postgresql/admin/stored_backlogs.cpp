@@ -24,6 +24,7 @@ receiver_backlog to_backlog(const postgresql::row& r, const topic_settings& topi
                      .dropped = count(10)};
   if (!r[7].is_null()) b.oldest_age_s = count(7);
   if (!r[8].is_null()) b.expires_in_s = count(8);
+  if (!r[13].is_null()) b.message_expires_in_s = count(13);
   core::amount capacity{l.messages_max, l.bytes_max};
   core::store_space space{.used = {0, count(11)}, .limit = {core::unlimited.messages, l.space_max}};
   if (const auto shared = r[1].boolean() ? mqtt::parse_shared(b.name) : std::nullopt) {
@@ -45,7 +46,7 @@ receiver_backlog to_backlog(const postgresql::row& r, const topic_settings& topi
 
 }  // namespace
 
-api::task<std::vector<receiver_backlog>> find_stored_backlogs(database_queries& queries,
+api::task<operate::backlog_survey> find_stored_backlogs(database_queries& queries,
                                                               settings_ptr in_force,
                                                               inbox::queue_limits limits) {
   postgresql::array<postgresql::key> declared;
@@ -56,8 +57,13 @@ api::task<std::vector<receiver_backlog>> find_stored_backlogs(database_queries& 
       "describe_backlogs",
       postgresql::parameters(declared, static_cast<int64_t>(limits.total_bytes_max),
                              limits.counts_spools, static_cast<int64_t>(limits.space_max)));
-  std::vector<receiver_backlog> all;
-  for (const postgresql::row r : found) all.push_back(to_backlog(r, in_force->topics, limits));
+  operate::backlog_survey all;
+  for (const postgresql::row r : found) {
+    all.listed.push_back(to_backlog(r, in_force->topics, limits));
+    if (r[14].int64() > 0)
+      all.others = {static_cast<uint64_t>(r[14].int64()),
+                    static_cast<uint64_t>(std::max<int64_t>(r[15].int64(), 0))};
+  }
   co_return all;
 }
 

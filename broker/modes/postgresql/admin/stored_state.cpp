@@ -40,7 +40,7 @@ api::task<operate::offline_page> stored_state::offline_clients(operate::client_q
   co_return co_await queries_.list(std::move(what), std::move(filters), std::move(place));
 }
 
-api::task<std::vector<operate::receiver_backlog>> stored_state::backlogs() {
+api::task<operate::backlog_survey> stored_state::backlogs() {
   if (status().queued_messages() == 0) co_return {};
   const settings_ptr in_force = node_.shared_settings();
   co_return co_await find_stored_backlogs(queries_, in_force, sessions_.limits(*in_force));

@@ -36,7 +36,7 @@ class stored_state final : public api::database_provider {
   api::task<api::Shares> shares(api::share_query what) override;
   bool has_share_queues() const override;
   void release_queue(const api::Share& share) override;
-  api::task<std::vector<operate::receiver_backlog>> backlogs() override;
+  api::task<operate::backlog_survey> backlogs() override;
 
  private:
   class share_overview;

@@ -277,11 +277,46 @@ void writer::wake_members(const std::vector<append_result::turn>& turns) {
 void writer::appended(const append_result& result, std::vector<job> jobs) {
   appending_ = false;
   drops_.count(result);
+  note_drops(result);
   pressure_.committed(result.lagging);
   if (!placed_.empty()) reports_.appended(std::exchange(placed_, {}), result, limits_within_room());
   charge(jobs);
   if (!result.crowded.empty()) throttle(jobs, result.crowded);
   finish(std::move(jobs));
+}
+
+void writer::note_drops(const append_result& result) {
+  const absl::flat_hash_map<int64_t, uint32_t> taken(result.short_of_room.begin(),
+                                                     result.short_of_room.end());
+  for (const awaited_delivery& a : awaited_) {
+    const auto full = taken.find(a.queue);
+    const bool drops =
+        full != taken.end() && a.index >= full->second && result.for_failed_sessions == 0;
+    (drops ? a.of->is_dropped : a.of->is_spared) = true;
+  }
+  awaited_.clear();
+}
+
+// True: it has taken the job, because all inboxes have dropped one of its messages. Whether that
+// has another receiver is known when the shards have handled the batch, which they got earlier.
+bool writer::responds_after_shards(job& j) {
+  const auto is_lost = [](const placing& p) { return p.is_dropped && !p.is_spared; };
+  if (std::ranges::none_of(j.items, is_lost)) return false;
+  const auto respond = [this, is_lost, waiting = std::make_shared<job>(std::move(j))](auto&) {
+    for (size_t i = 0; i < waiting->items.size(); ++i)
+      if (const publish_item& item = waiting->batch.items[i];
+          is_lost(waiting->items[i]) && !item.msg->has_other_receiver())
+        waiting->response.refusals.push_back({item.slot, refused_by_receiver});
+    waiting->items.clear();
+    finish({std::move(*waiting)});
+  };
+  const completion_guard all([respond, coordinator = co_.address()] {
+    if (const auto to = caf::actor_cast<caf::actor>(coordinator))
+      caf::anon_send(to, coordinator_task{respond});
+  });
+  for (const shard_actor& s : co_.node().shards)
+    caf::anon_send(s, queue_task{[all](group_queues&) {}});
+  return true;
 }
 
 // Takes out the jobs that filled the queue of a slow client, and responds to them later.
@@ -310,6 +345,7 @@ void writer::throttle(std::vector<job>& jobs, const std::vector<int64_t>& crowde
 }
 
 void writer::finish(std::vector<job> jobs) {
+  std::erase_if(jobs, [this](job& j) { return responds_after_shards(j); });
   if (jobs.empty()) return;
   for (const job& j : jobs) returning_.respond(j.sender());
   co_.when_leased([jobs = std::move(jobs)]() mutable {

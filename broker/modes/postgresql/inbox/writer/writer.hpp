@@ -69,6 +69,14 @@ class writer {
     std::shared_ptr<const receivers> to = {};  // null: nobody
     key through{};                             // the receivers up to this one have it
     bool is_admitted = false, is_done = false;
+    // For a publisher that hears of drops: a receiver has lacked its share; another one has not.
+    bool is_dropped = false, is_spared = false;
+  };
+  // A message of such a publisher in an append.
+  struct awaited_delivery {
+    placing* of = nullptr;  // its job ends after the append
+    int64_t queue = 0;
+    uint32_t index = 0;  // among the messages of the append for this queue
   };
   struct job {
     caf::strong_actor_ptr from = {};
@@ -148,6 +156,8 @@ class writer {
   void announce(const append_request& request, const append_result& result);
   void wake_members(const std::vector<append_result::turn>& turns);
   void appended(const append_result& result, std::vector<job> jobs);
+  void note_drops(const append_result& result);
+  bool responds_after_shards(job& j);
   void throttle(std::vector<job>& jobs, const std::vector<int64_t>& crowded);
   void finish(std::vector<job> jobs);
 
@@ -170,6 +180,7 @@ class writer {
   progress_buffer progress_;
   rule_reports reports_{co_, pressure_};
   std::vector<rule_reports::placement> placed_;  // in the append that is being built or sent
+  std::vector<awaited_delivery> awaited_;        // likewise
   std::vector<std::function<void()>> await_progress_;
   std::vector<int64_t> read_mail_;
   absl::flat_hash_map<key, key> last_members_;  // by group; see queue_change::last_member

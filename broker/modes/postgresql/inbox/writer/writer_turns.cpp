@@ -44,6 +44,13 @@ bool goes_to_group(const publish_batch& b, const publish_item& item, const std::
   return item.for_inboxes && b.routes && b.routes->has_group(group);
 }
 
+// `group` is empty for a session.
+bool has_cap(const queue_limits& l, const std::string& group) {
+  return l.space_max == 0 || std::ranges::any_of(l.groups, [&group](const group_capacity& g) {
+           return group.starts_with(g.prefix);
+         });
+}
+
 }  // namespace
 
 struct writer::turn {
@@ -177,8 +184,10 @@ void writer::add_item(job& j, size_t index, turn& t) {
   if (item.qos2_id != 0 || item.is_will)
     if (const auto i = publishers_.find(j.batch.from.client_id.view()); i != publishers_.end()) {
       from = &i->second;
-      if (const auto had = from->inherited.find(item.qos2_id); had != from->inherited.end())
+      if (const auto had = from->inherited.find(item.qos2_id); had != from->inherited.end()) {
         p.through = std::max(p.through, had->second);
+        p.is_spared = true;
+      }
     }
   t.has_receipt = from != nullptr;
 
@@ -192,7 +201,10 @@ void writer::add_item(job& j, size_t index, turn& t) {
                             [](const subscriber& i) { return i.wants.options.no_local; }) &&
         s.id == postgresql::key_of(j.batch.from.client_id.view());
     const core::delivery d = merge_subscriptions(item.msg, session, is_publisher);
-    if (s.group.empty() ? d.qos == 0 : !goes_to_group(j.batch, item, s.group)) continue;
+    if (s.group.empty() ? d.qos == 0 : !goes_to_group(j.batch, item, s.group)) {
+      p.is_spared |= !is_publisher;
+      continue;
+    }
     const bool lags = pressure_.holds(s.id);
     if (lags) pressure_.note_receiver(s.id, p.to);
     const passage verdict = may_add(j, item, s, t);
@@ -201,6 +213,9 @@ void writer::add_item(job& j, size_t index, turn& t) {
       j.unpaid[s.id] += {1, packed_size(*item.msg)};
     p.is_done = verdict != passage::waits;
     if (!p.is_done) break;
+    p.is_spared |= verdict != passage::passes || !j.batch.from.hears_of_drops ||
+                   !item.for_inboxes || item.msg->retain() || has_cap(t.limits, s.group);
+    if (!p.is_spared) awaited_.push_back({&p, s.queue, t.call.count_of(s.queue)});
     if (verdict == passage::passes) add_delivery(j, item, s, d, t);
     p.through = s.id;
   }
