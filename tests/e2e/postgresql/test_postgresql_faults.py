@@ -9,6 +9,7 @@ from kit.history import Fleet
 from kit.network import Network, RemoteCluster
 from kit.node import wait_until
 from kit.postgresql_nodes import await_exit_after_expulsion, await_live_peers
+from kit.releases import RELEASED
 
 pytestmark = [pytest.mark.dunlin, pytest.mark.timeout(150)]
 
@@ -24,6 +25,22 @@ def make_fleet():
     yield make
     for fleet in fleets:
         fleet.ended.set()
+
+
+@pytest.fixture(params=["alike", "beside_release"] if RELEASED else ["alike"])
+def make_nodes(request, make_cluster):
+    """Three nodes. With RELEASED_PROGRAM, each test runs again with the last release as the second."""
+
+    def make(config):
+        nodes = make_cluster(3, config).nodes
+        if request.param == "beside_release":
+            nodes[1].stop()
+            nodes[1].binary = RELEASED
+            nodes[1].start()
+            await_live_peers(nodes, [2, 2, 2])
+        return nodes
+
+    return make
 
 
 @pytest.fixture
@@ -55,8 +72,8 @@ def replace(nodes):
         node.await_ready()
 
 
-def test_nodes_are_stopped_killed_and_wiped(database, make_cluster, make_fleet):
-    nodes = make_cluster(3, database.config()).nodes
+def test_nodes_are_stopped_killed_and_wiped(database, make_nodes, make_fleet):
+    nodes = make_nodes(database.config())
     fleet = make_fleet(nodes)
     for node in nodes:
         with fleet.fault("stop", node.port):
@@ -71,8 +88,8 @@ def test_nodes_are_stopped_killed_and_wiped(database, make_cluster, make_fleet):
     assert fleet.finish() == []
 
 
-def test_a_node_is_paused(database, make_cluster, make_fleet):
-    nodes = make_cluster(3, database.config()).nodes
+def test_a_node_is_paused(database, make_nodes, make_fleet):
+    nodes = make_nodes(database.config())
     fleet = make_fleet(nodes)
     expelled = "SELECT count(*) FROM dunlin.node WHERE expelled"
     with fleet.fault("pause", nodes[0].port):
@@ -84,8 +101,8 @@ def test_a_node_is_paused(database, make_cluster, make_fleet):
     assert fleet.finish() == []
 
 
-def test_a_node_is_partitioned_from_the_database(database, make_cluster, make_fleet):
-    nodes = make_cluster(3, database.config()).nodes
+def test_a_node_is_partitioned_from_the_database(database, make_nodes, make_fleet):
+    nodes = make_nodes(database.config())
     link = database.link()
     nodes[0].stop()
     nodes[0].config |= link.config()
@@ -130,8 +147,8 @@ def test_the_nodes_are_partitioned_from_each_other(network, remote_nodes, databa
     assert database.sql("SELECT count(*) FROM dunlin.node WHERE NOT expelled") == "3"
 
 
-def test_the_cluster_shrinks_to_one_node_and_grows_again(database, make_cluster, make_fleet):
-    nodes = make_cluster(3, database.config()).nodes
+def test_the_cluster_shrinks_to_one_node_and_grows_again(database, make_nodes, make_fleet):
+    nodes = make_nodes(database.config())
     fleet = make_fleet(nodes)
     with fleet.fault("stop", nodes[2].port):
         nodes[2].stop()
@@ -147,9 +164,9 @@ def test_the_cluster_shrinks_to_one_node_and_grows_again(database, make_cluster,
     assert fleet.finish() == []
 
 
-def test_the_database_fails_over_restarts_and_pauses(make_postgresql, make_cluster, make_fleet):
+def test_the_database_fails_over_restarts_and_pauses(make_postgresql, make_nodes, make_fleet):
     server = make_postgresql(standbys=2)
-    nodes = make_cluster(3, server.database().config()).nodes
+    nodes = make_nodes(server.database().config())
     fleet = make_fleet(nodes)
     server.failover()  # not recorded as a fault: no connection ends, so every will stays due
     fleet.await_progress()
