@@ -39,6 +39,7 @@ class disk_spool final : public spool {
   absl::StatusOr<std::vector<std::string>> rules() const override;
   absl::StatusOr<spool_state> attach(const std::string& rule) override;
   void detach(const std::string& rule) override;
+  entries peek(const std::string& rule, size_t bytes_max) override;
   void append(const std::string& rule, spool_entry entry, bool durable, done answer) override;
   void remove(const std::string& rule, uint64_t before, uint64_t next_message) override;
   void read(const std::string& rule, uint64_t from, uint64_t to, size_t bytes_max,
@@ -276,6 +277,7 @@ bool disk_spool::impl::answer_read(write_op& op) {
   } else if (auto* d = std::get_if<detach_op>(&op)) {
     detach(d->rule);
   } else if (auto* r = std::get_if<read_op>(&op)) {
+    if (const rule_log* log = log_of(r->rule)) r->from = std::max(r->from, log->low);
     r->answer(read_and_repair([&] { return read(r->rule, r->from, r->to, r->bytes_max); }));
   } else {
     return false;
@@ -425,6 +427,15 @@ void disk_spool::read(const std::string& rule, uint64_t from, uint64_t to, size_
       answer(std::move(found));
     }
   });
+}
+
+// Only the writer knows where the backlog begins.
+spool::entries disk_spool::peek(const std::string& rule, size_t bytes_max) {
+  if (impl_->log_of(rule) == nullptr) return std::vector<spool_entry>();
+  const auto answer = std::make_shared<std::promise<entries>>();
+  threads_->writer->push(read_op{rule, 0, UINT64_MAX, bytes_max,
+                                 [answer](entries e) { answer->set_value(std::move(e)); }});
+  return answer->get_future().get();
 }
 
 spool::entries disk_spool::impl::read(const std::string& rule, uint64_t from, uint64_t to,

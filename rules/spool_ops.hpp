@@ -60,7 +60,7 @@ struct attach_op {
 struct detach_op {
   std::string rule;
 };
-// A read that has found damaged files. The writer repairs them and reads again.
+// A read that has found damaged files, which the writer repairs, or an operator's read.
 struct read_op {
   std::string rule;
   uint64_t from, to;

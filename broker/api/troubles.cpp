@@ -122,7 +122,8 @@ void look_at(const Rule& r, Troubles& to) {
   if (r.state() == "running" || r.state() == "paused" || r.state() == "standby") return;
   if (r.state() == "removed" && r.lag() == 0) return;  // it has only dead letters
   const std::string why = r.last_error().empty() ? "" : ": " + r.last_error();
-  add(to, "rule " + r.id(), "rule " + r.id() + " is " + r.state() + why, "");
+  add(to, "rule " + r.id(), "rule " + r.id() + " is " + r.state() + why,
+      r.removed() ? "the rule was removed; `dunlin rules discard` deletes its messages" : "");
 }
 
 void look_at(const Cluster& c, Troubles& to) {

@@ -53,6 +53,7 @@ void adopted_spools::handle(const progress& p) {
 void adopted_spools::change(const change_rule& c) {
   config_.options.rule = c.rule;
   config_.options.removed = c.removed;
+  config_.options.discards = c.discards;
   config_.options.limits = c.queue->limits();
   config_.queue = c.queue;
   for (auto& [number, d] : draining_) d.change(c);

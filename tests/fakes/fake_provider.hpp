@@ -192,6 +192,10 @@ struct fake_rule_provider : api::rule_provider {
   api::task<size_t> retry_dead_letters(std::string, size_t) override { return ready<size_t>(); }
   api::task<size_t> delete_dead_letters(std::string) override { return ready<size_t>(); }
   api::task<size_t> skip_message(std::string) override { return ready<size_t>(); }
+  api::task<std::vector<rules::dead_letter>> spooled(std::string, size_t) override {
+    return ready<std::vector<rules::dead_letter>>();
+  }
+  api::task<> discard_spool(std::string) override { co_return; }
   api::task<api::ConnectorTest> test_connector(std::string) override {
     return ready<api::ConnectorTest>();
   }
