@@ -31,6 +31,7 @@ dunlin_library(
         "//runtime",
         "//storage",
         "//third_party:absl_status",
+        "//third_party:absl_time",
         "//third_party:boost",
         "//third_party:cjose",
         "//third_party:openssl",

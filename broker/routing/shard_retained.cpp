@@ -115,8 +115,14 @@ void shard::repeat_retained(const std::vector<std::string>& topics, const destin
 core::retained::progress shard::collect_retained(
     std::string_view filter, std::string_view from, core::retained::budget& b,
     const std::function<void(const mqtt::message&)>& f) {
-  const auto at = retained_.to_search().collect(filter, from, b, home().now_ms(),
-                                                [&](const mqtt::message_ptr& m) { f(*m); });
+  core::retained& all = retained_.to_search();
+  const auto take = [&](const mqtt::message_ptr& m) { f(*m); };
+  const auto take_any = [&](const mqtt::message_ptr& m) {
+    take(m);
+    return --b.messages > 0;
+  };
+  const auto at = filter.empty() ? all.for_each(from, b.topics, home().now_ms(), take_any)
+                                 : all.collect(filter, from, b, home().now_ms(), take);
   retained_.count();  // messages that have expired were dropped
   return at;
 }
