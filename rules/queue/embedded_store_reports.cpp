@@ -45,7 +45,7 @@ std::vector<topic_status> embedded_store::describe(time_point now) const {
     });
     const bool has_group = last != t.groups.end() && last->second.established;
     const bool has_reader =
-        std::ranges::any_of(t.groups, [](const auto& g) { return holds_back(g.second); });
+        std::ranges::any_of(t.groups, [](const auto& g) { return g.second.holds_back(); });
     const auto [unread, age_ms] = backlog_of(topic, has_group ? last->first : "", now);
     if (has_group && last->second.away && unread > 0) {
       const uint64_t kept = t.next - std::max(last->second.low, t.first);

@@ -76,7 +76,7 @@ bool backlog_census::step() {
     std::ranges::sort(*r, std::greater());
     r->resize(std::min(r->size(), receiver_backlog::listed_max));
     for (const auto& [rank, s] : *r)
-      if (!std::ranges::contains(leaders_, s)) leaders_.push_back(s);
+      if (std::ranges::count(leaders_, s) == 0) leaders_.push_back(s);
   }
   others_ = last_round_;
   for (session* s : leaders_)
