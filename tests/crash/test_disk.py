@@ -98,10 +98,11 @@ def leave_paged_queue(disk, make_node, size):
 
 def make_a_write_fail(node):
     """Sessions need no reserve, so they use up what RocksDB has allocated ahead."""
-    s, numbers = session(node, "filler"), itertools.count(1)
+    s, numbers, topic = session(node, "filler"), itertools.count(1), "x" * 60_000
 
     def has_failed():
-        s.send(subscribe(next(numbers), [(os.urandom(30_000).hex(), 1)], 5))
+        n = next(numbers)
+        s.send(subscribe(n, [(topic, n % 2)], 5))
         return "sessions_not_stored" in node.log()
 
     wait_until(has_failed, what="a failed write", every=0.01)

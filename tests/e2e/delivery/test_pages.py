@@ -252,16 +252,14 @@ def test_expired_messages_leave_pages_that_have_lasting_ones(deploy, is_group):
 @deployments(DISK)
 def test_a_group_counts_what_expires_in_the_pages_of_a_member(deploy):
     node = deploy.single(SMALL)
-    member = windowed(node, "member", 1)
-    member.subscribe("$share/pool/up/#", 1)
-    send(node, range(MESSAGES))
+    offline(node, "member", "$share/pool/up/#")
+    send(node, range(8000))
     await_pages(node, 1)
     publisher, expiry = clean(node, "meter"), {"message_expiry": 2}
     for _ in range(10):
         pids = [publisher.publish("up/x", "-1", 1, props=expiry) for _ in range(99)]
         pids.append(publisher.publish("up/x", "0", 1))
         assert [publisher.expect("puback").pid for _ in pids] == pids
-    send(node, range(6000))
     await_equal(lambda: metric(node, "messages_expired_total"), 990)
     await_equal(lambda: json.loads(node.api.get("/api/v1/shares")[1])["shares"][0]["dropped"], 990)
 
