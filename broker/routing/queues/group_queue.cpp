@@ -141,7 +141,7 @@ void group_queue::admit(bool may_wait) {
     // While the disk fails, messages cannot leave the memory.
     const bool lacks_memory = is_refused && !d.exempt && node_.guard.kept.is_short();
     if (reports)
-      for (const auto& r : *reports) 
+      for (const auto& r : *reports)
         r->note(*d.msg, r->is_of_client() ? is_taken || !store.has_long_queues()
                                           : is_taken && !lacks_memory);
     arrival_bytes_ -= one.bytes;

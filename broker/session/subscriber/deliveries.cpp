@@ -324,8 +324,8 @@ core::amount deliveries::base() const { return watch_ ? watch_->base() : core::a
 
 core::store_space deliveries::space() const {
   core::store_space s = session_.storage().space(session_);
-  s.is_paced =
-      session_.connection() ? !watch_ || !watch_->pace().is_slow() : keeps_waiting_offline(session_);
+  s.is_paced = session_.connection() ? !watch_ || !watch_->pace().is_slow()
+                                     : keeps_waiting_offline(session_);
   return s;
 }
 

@@ -15,7 +15,8 @@ void stored_state::describe_space(api::Node& to) const {
   const double used = std::max(d.queued_bytes() - static_cast<double>(spooled), 0.0) +
                       d.queued_messages() * inbox::queue_limits::row_bytes;
   const auto most = static_cast<double>(l.space_max);
-  const bool applies = most > 0 && (d.bytes_max() == 0 || used / most >= d.queued_bytes() / d.bytes_max());
+  const bool applies =
+      most > 0 && (d.bytes_max() == 0 || used / most >= d.queued_bytes() / d.bytes_max());
   to.set_store_bytes(applies ? used : d.queued_bytes());
   to.set_store_bytes_max(applies ? most : d.bytes_max());
 }

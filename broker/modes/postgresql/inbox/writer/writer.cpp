@@ -215,7 +215,8 @@ void writer::free_space(append_request waiting, append_request second, append_re
   request->limits = limits();
   auto committed = [this, passing = std::move(passing), rest = std::move(second),
                     next = std::make_shared<const append_request>(std::move(waiting)),
-                    all = std::move(earlier), jobs = std::move(jobs)](const append_result&) mutable {
+                    all = std::move(earlier),
+                    jobs = std::move(jobs)](const append_result&) mutable {
     finish(std::move(passing));
     send_part(std::move(next), std::move(rest), std::move(all), std::move(jobs));
   };
