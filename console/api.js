@@ -46,7 +46,7 @@ async function request(method, path, body, more_headers = {}) {
   const no_answer = () => {
     throw new Refusal(0, {error: 'The node is not responding', hint: method !== 'GET' && 'The request may have taken effect.'});
   };
-  const sent = fetch(path, {method, headers, body: body && JSON.stringify(body)});
+  const sent = fetch(path, {method, headers, body: body && JSON.stringify(body), keepalive: method === 'DELETE'});
   const answer = await (method === 'GET' ? sent : with_notice(sent)).catch(no_answer);
   if (!answer.ok) throw new Refusal(answer.status, await answer.json().catch(() => ({})));
   return {said: await answer.json().catch(no_answer), tag: answer.headers.get('ETag')};

@@ -44,7 +44,8 @@ export function watch(page, place, id) {
     }
   };
   const fail = (e) => { end(); fill(said, failure(e)); };
-  page.on_leave(end);
+  addEventListener('pagehide', end);
+  page.on_leave(() => { removeEventListener('pagehide', end); end(); });
   draw();
   fill(place, el('h2', 'Packet trace'), toggle, said, el('div.scroll.packets', el('table', rows)));
 }

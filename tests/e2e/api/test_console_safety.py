@@ -59,7 +59,7 @@ def test_the_mqtt_client_asks_before_it_takes_the_id_of_a_device(make_node, wind
     lamp = connect(node, "lamp")
     lamp.subscribe("set", 1)
     lamp.go_offline()
-    node.client("app").publish_acked("set", "on")
+    connect(node, "app", False).publish_acked("set", "on")
     command(node, "lamp", "ring")
     page.open(f"{node.api.base}/console/#/mqtt")
     submit(page, "Client ID", "lamp")
@@ -198,7 +198,7 @@ def test_the_page_of_a_rule_tells_what_became_of_its_messages(make_node, hook, w
     node.api.key = kit.console.SECRET
     hook.status_for = lambda items: 422
     assert node.api.call("PUT", "/api/v1/rules/up", kit.webhook.rule())[0] == 200
-    meter = node.client("meter")
+    meter = connect(node, "meter", False)
     meter.publish_acked("a/1", "bad")
     wait_until(lambda: node.api.dead_letters("up"), what="a dead letter")
     log_in(page, node)
