@@ -126,7 +126,7 @@ def test_a_paged_queue_drains_while_no_write_succeeds(disk, make_node):
 def test_a_backlog_that_goes_frees_a_disk_without_a_free_byte(disk, make_node, how):
     node, payloads = leave_paged_queue(disk, make_node, 4000)
     with disk.full():
-        make_a_write_fail(node)
+        wait_until(lambda: node.api.metrics()["dunlin_store_refuses", ()], what="a full disk")
         if how == "drain":
             s = session(node, "backend")
             assert [s.take().payload for _ in payloads] == payloads
