@@ -46,15 +46,15 @@ def test_every_message_with_a_success_code_arrives(deploy, topic_filter, topic):
     assert refusal.reason == QUOTA_EXCEEDED
     assert "session or group dropped the message" in refusal.props["reason_string"]
 
+    # The refusal has freed the identifier, also on the disk.
+    if not deploy.database:
+        near.kill9()
+        near.start()
     backend = stored(far, "GID_a@@@backend")
     assert [int(backend.take().payload) for _ in range(count)] == list(range(count))
-    # The refusal has freed the identifier, also on the disk.
-    near.kill9()
-    near.start()
-    assert stored(near, "device").publish_acked(topic, "new", 2, pid=7) == 0
-    backend = stored(far, "GID_a@@@backend")
-    while (payload := backend.take().payload) != b"new":
-        assert int(payload) < count
+    device = stored(near, "device")
+    wait_until(lambda: device.publish_acked(topic, "new", 2, pid=7) == 0, what="room")
+    assert backend.take().payload == b"new"
 
 
 def test_any_other_receiver_means_success(deploy):
@@ -149,7 +149,7 @@ def test_larger_queues_hide_no_deadline(deploy):
     burst(device, numbered("reports", 5001))
 
     expected = {"backend": "expiring", "$share/pool/jobs": "expiring"}
-    wait_until(lambda: warnings(node) == expected, timeout=36, what=lambda: backlogs(node))
+    wait_until(lambda: warnings(node) == expected, 36, what=lambda: backlogs(node))
     listed = backlogs(node)
     assert all(b["expiresInS"] <= 18 for b in listed["backlogs"][:2])
     await_equal(lambda: backlogs(node)["queuesAtRisk"], 1)

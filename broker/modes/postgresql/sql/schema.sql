@@ -294,7 +294,7 @@ CREATE TABLE census(
   -- An index on the length would slow every append, so the census finds them.
   partial_longest uuid[] NOT NULL DEFAULT '{}'::uuid[],
   longest uuid[] NOT NULL DEFAULT '{}'::uuid[],
-  -- Their number, and that of their messages. `at_risk` is without those in `longest`.
+  -- The number of queues at risk, and of their messages. `at_risk` omits those in `longest`.
   partial_at_risk bigint[],
   at_risk bigint[],
   PRIMARY KEY (singleton)
