@@ -41,7 +41,7 @@ std::optional<std::string> bridged_topic(const proto::Rule& r, std::string_view 
   if (!topic.starts_with(from)) return std::nullopt;
   const std::string& to = inbound ? r.local_prefix() : r.remote_prefix();
   std::string other = std::string(to).append(topic.substr(from.size()));
-  if (other.empty() || other.size() > UINT16_MAX || 
+  if (other.empty() || other.size() > UINT16_MAX ||
       (inbound && other.front() == '$' && !matches_topic(r, other)))
     return std::nullopt;
   return other;

@@ -68,13 +68,12 @@ void choose_warnings(std::vector<assessed>& all, uint64_t notable) {
     return !a.risk.empty() && a.risk != "expiring" &&
            a.of->length.exceeds(receiver_backlog::length_min);
   };
-  const bool are_few = std::cmp_less(std::ranges::count_if(all, lacks_room),
-                                     receiver_backlog::listed_max);
+  const bool are_few =
+      std::cmp_less(std::ranges::count_if(all, lacks_room), receiver_backlog::listed_max);
   for (assessed& a : all)
-    a.warns = !a.risk.empty() &&
-              (a.of->of != receiver_backlog::kind::session || a.of->is_member ||
-               a.of->length.messages > notable ||
-               (lacks_room(a) && (are_few || a.of->length.exceeds(large))));
+    a.warns = !a.risk.empty() && (a.of->of != receiver_backlog::kind::session || a.of->is_member ||
+                                  a.of->length.messages > notable ||
+                                  (lacks_room(a) && (are_few || a.of->length.exceeds(large))));
 }
 
 // Adds those to `others` that are at risk, and that the result has no warning for.
@@ -101,7 +100,8 @@ void backlog_board::update(const std::vector<receiver_backlog>& all, uint64_t no
   auto before = std::exchange(trends_, {});
   std::vector<assessed> found;
   for (const receiver_backlog& b : all) {
-    const auto [at, is_new] = trends_.try_emplace({b.of, b.name}, std::move(before[{b.of, b.name}]));
+    const auto [at, is_new] =
+        trends_.try_emplace({b.of, b.name}, std::move(before[{b.of, b.name}]));
     if (!is_new) continue;
     auto& [past, is_filling] = at->second;
     past.push_back({now_ms, b.room.value_or(core::room_left{}), b.length});
@@ -124,7 +124,8 @@ void backlog_board::update(const std::vector<receiver_backlog>& all, uint64_t no
 void backlog_board::update_queues(const std::vector<receiver_backlog>& all) {
   std::vector<assessed> found;
   for (const receiver_backlog& b : all)
-    if (b.is_at_risk()) found.push_back({.of = &b, .risk = risk_of(b, b.is_half_full()), .warns = true});
+    if (b.is_at_risk())
+      found.push_back({.of = &b, .risk = risk_of(b, b.is_half_full()), .warns = true});
   const std::lock_guard lock(mutex_);
   of_queues_ = {};
   queues_ = describe_worst(std::move(found), of_queues_);

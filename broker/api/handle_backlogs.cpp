@@ -74,7 +74,8 @@ void add_backlogs(router& r, provider& p) {
   r.add("GET", "/api/v1/backlogs", right::read, with(p, list_backlogs))
       .describe(
           "The ten longest backlogs of the node, or with PostgreSQL of the cluster, the unread "
-          "messages that the embedded queue will soon delete, and the sum of other queues at risk.");
+          "messages that the embedded queue will soon delete, and the sum of other queues at "
+          "risk.");
 }
 
 }  // namespace dunlin::api

@@ -80,7 +80,7 @@ class client_provider {
 
 struct retained_query {
   std::string filter = "#";  // empty: also topics that begin with $, except the node's own
-  std::string from = {};  // the first topic of the page; empty: of all
+  std::string from = {};     // the first topic of the page; empty: of all
   size_t most = 100;
   std::optional<size_t> payload_bytes_max = {};  // of each message; none: without payloads
 };

@@ -71,7 +71,8 @@ void add_retained_commands(command_line& c) {
   CLI::App& list_them =
       c.ask(retained, "list", "list retained messages by topic, without their payloads",
             [f](const node_command& n) { return list(n, *f); });
-  list_them.add_option("FILTER", f->filter, "a topic filter (default: all topics except the node's own under $SYS)");
+  list_them.add_option("FILTER", f->filter,
+                       "a topic filter (default: all topics except the node's own under $SYS)");
   list_them.add_option("--max", f->most, "how many to list (default 1000)")
       ->check(CLI::PositiveNumber);
   const auto filter = std::make_shared<std::string>();

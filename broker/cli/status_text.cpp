@@ -69,15 +69,17 @@ std::string backlog_table(const api::Backlogs& all) {
   if (all.backlogs().empty()) return "";
   const char* scope = all.only_this_node() ? "Other nodes list their own backlogs.\n" : "";
   const auto time = [](bool is_known, double s) { return is_known ? duration(s * 1000) : "-"; };
-  std::vector<row> rows{
-      {"backlog of", "messages", "size", "oldest", "room for", "full in", "expires in", "dropped", "receiver"}};
+  std::vector<row> rows{{"backlog of", "messages", "size", "oldest", "room for", "full in",
+                         "expires in", "dropped", "receiver"}};
   for (const api::Backlog& b : all.backlogs())
     rows.push_back({(b.kind() == "queue" ? "queue " : "") + printable(b.name()),
                     number(b.messages()), bytes(b.bytes()), time(b.has_oldest_s(), b.oldest_s()),
                     b.has_room_messages() ? number(b.room_messages()) : "-",
                     time(b.has_full_in_s(), b.full_in_s()),
                     time(b.has_expires_in_s(), b.expires_in_s()), number(b.dropped()),
-                    b.kind() == "queue" ? "-" : b.connected() ? "connected" : "offline"});
+                    b.kind() == "queue" ? "-"
+                    : b.connected()     ? "connected"
+                                        : "offline"});
   return '\n' + table(rows) + scope;
 }
 

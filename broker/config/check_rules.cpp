@@ -193,7 +193,8 @@ class rule_check {
           !mqtt::valid_topic_filter(f) ||
           (mqtt::has_reserved_level(f) && r_.local_prefix().empty() &&
            !(r_.type() == Rule::OUTBOUND && rules::is_receipt_filter(f))))
-        fault(key, "is not a valid topic filter, or is reserved for the node", "write \"sensors/+/alarm\"");
+        fault(key, "is not a valid topic filter, or is reserved for the node",
+              "write \"sensors/+/alarm\"");
       else if (std::count(r_.topics().begin(), r_.topics().begin() + i, f) > 0)
         fault(key, "is listed twice", "remove it");
     }

@@ -109,7 +109,8 @@ size_t message::route_offset() const {
   if (at == std::string_view::npos) return at;
   const std::string_view value = properties().substr(at + encoded_route_key.size());
   const bool is_last = value.size() > 2 && 2 + (size_t{static_cast<uint8_t>(value[0])} << 8 |
-                                                static_cast<uint8_t>(value[1])) == value.size();
+                                                static_cast<uint8_t>(value[1])) ==
+                                               value.size();
   return is_last ? at : std::string_view::npos;
 }
 

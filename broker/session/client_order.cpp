@@ -90,7 +90,8 @@ void client::resume_held() {
 
 // A single node needs no wait: its shards get the subscription before any later message.
 void client::subscribe_automatically() {
-  holds_connack_ = subscriptions_.subscribe_automatically(*this, session_.node().inboxes != nullptr);
+  holds_connack_ =
+      subscriptions_.subscribe_automatically(*this, session_.node().inboxes != nullptr);
   if (holds_connack_) session_.connection()->hold_output_from(0);
 }
 

@@ -104,8 +104,7 @@ sorted_batch sort_out(std::vector<queue_message> messages, const proto::Rule& r,
       continue;
     }
     check_body(m, r);
-    auto mapped =
-        m.unreadable.empty() ? from_queue(m, r, now_ms) : unmappable{m.unreadable};
+    auto mapped = m.unreadable.empty() ? from_queue(m, r, now_ms) : unmappable{m.unreadable};
     if (auto* fault = std::get_if<unmappable>(&mapped)) {
       auto receipt = receipt_for(m, r, failed_command::kind::invalid, fault->reason);
       b.failed.add_dead(std::move(receipt), std::move(m), r, std::move(fault->reason), now_ms);

@@ -21,9 +21,9 @@ struct queue_group {
     decltype(receive_request::renews) renews = {};
   };
 
-  uint64_t low = 0;                  // the first message that is not acknowledged
-  uint64_t cursor = 0;               // the first message that was never delivered
-  std::map<uint64_t, delivery> out;  // not acknowledged
+  uint64_t low = 0;                                   // the first message that is not acknowledged
+  uint64_t cursor = 0;                                // the first message that was never delivered
+  std::map<uint64_t, delivery> out;                   // not acknowledged
   std::set<std::pair<time_point, uint64_t>> by_time;  // of `out`
   std::set<uint64_t> acked;                           // above low
   // It has acknowledged a message. From then on it is on the disk, and it keeps messages.

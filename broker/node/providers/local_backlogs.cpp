@@ -124,7 +124,8 @@ api::task<operate::backlog_survey> find_local_backlogs(node_context& n) {
   for (reactor_queues& r : by_reactor) {
     all.others.add(r.others);
     for (auto& [figures, oldest, members] : r.listed) {
-      if (const uint64_t number = oldest.msg ? oldest.msg->number() : oldest.number; number && n.disk)
+      if (const uint64_t number = oldest.msg ? oldest.msg->number() : oldest.number;
+          number && n.disk)
         figures.oldest_age_s =
             std::max<int64_t>(wall_clock_ms() - n.disk->arrival_ms(number), 0) / 1000;
       all.listed.push_back(std::move(figures));

@@ -14,12 +14,15 @@ void backlog_census::note(session_base& s) {
   auto& own = static_cast<session&>(s);
   const core::amount length = queue_length(s);
   const bool has_left_some = !s.connection() && s.state().to_client.in_flight() > 0;
-  if ((length.messages == 0 && !has_left_some) || own.present_phase() == session::phase::forgotten) return forget(s);
+  if ((length.messages == 0 && !has_left_some) || own.present_phase() == session::phase::forgotten)
+    return forget(s);
   const auto bits = static_cast<uint8_t>(std::bit_width(length.bytes | 1));
   const uint8_t former = s.status().length_bits.load(std::memory_order_relaxed);
   if (bits != former) s.status().length_bits.store(bits, std::memory_order_relaxed);
   if (former == 0)
-    registry_on(s.node(), s.home().index()).census().sessions_.emplace(&own, caf::actor_cast<session_actor>(&s));
+    registry_on(s.node(), s.home().index())
+        .census()
+        .sessions_.emplace(&own, caf::actor_cast<session_actor>(&s));
 }
 
 void backlog_census::forget(session_base& s) {
@@ -36,8 +39,9 @@ operate::receiver_backlog backlog_census::measure(session& s) {
       .length = queue_length(s),
       .lifetime_s = s.state().expiry_s()};
   if (b.length.messages > 0)
-    b.room = core::room_left_of(b.length, s.deliveries().base(), queue_capacity(s),
-                                s.status().is_stored() ? s.storage().space(s) : core::store_space{});
+    b.room =
+        core::room_left_of(b.length, s.deliveries().base(), queue_capacity(s),
+                           s.status().is_stored() ? s.storage().space(s) : core::store_space{});
   else
     b.length.messages = s.state().to_client.in_flight();
   if (!b.is_connected && b.lifetime_s != core::session_state::never_s)
@@ -81,7 +85,8 @@ bool backlog_census::step() {
   others_ = last_round_;
   for (session* s : leaders_)
     if (const receiver_backlog b = measure(*s); b.is_at_risk() && others_.queues > 0)
-      others_ = {others_.queues - 1, others_.messages - std::min(others_.messages, b.length.messages)};
+      others_ = {others_.queues - 1,
+                 others_.messages - std::min(others_.messages, b.length.messages)};
   return is_complete;
 }
 

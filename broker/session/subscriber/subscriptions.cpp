@@ -72,10 +72,10 @@ void report_if_of_emqx(const session_base& s, std::string_view filter) {
     hint = "a status rule reports connections, and statistics are under $SYS/broker/";
   if (!hint) return;
   log::warn("emqx_filter", {{"client_id", s.client_id()}, {"filter", filter}, {"hint", hint}});
-  note_trouble({"subscriptions",
-                "a filter that has its meaning only in EMQX, " + std::string(filter) +
-                    ", was subscribed to",
-                hint});
+  note_trouble(
+      {"subscriptions",
+       "a filter that has its meaning only in EMQX, " + std::string(filter) + ", was subscribed to",
+       hint});
 }
 
 }  // namespace

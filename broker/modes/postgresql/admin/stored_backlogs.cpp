@@ -47,8 +47,8 @@ receiver_backlog to_backlog(const postgresql::row& r, const topic_settings& topi
 }  // namespace
 
 api::task<operate::backlog_survey> find_stored_backlogs(database_queries& queries,
-                                                              settings_ptr in_force,
-                                                              inbox::queue_limits limits) {
+                                                        settings_ptr in_force,
+                                                        inbox::queue_limits limits) {
   postgresql::array<postgresql::key> declared;
   for (const auto& [name, group] : in_force->topics.shared_queues)
     for (const std::string& filter : group.filters)

@@ -125,7 +125,8 @@ TEST(BacklogBoard, ListsATopicOnlyWhenItsMessagesWillSoonBeDeleted) {
 
 TEST(BacklogBoard, LongerQueuesDoNotHideAFullOne) {
   std::vector<receiver_backlog> all;
-  for (uint64_t n = 1; n <= 20; ++n) all.push_back({.name = std::to_string(n), .length = {1000 * n, n}});
+  for (uint64_t n = 1; n <= 20; ++n)
+    all.push_back({.name = std::to_string(n), .length = {1000 * n, n}});
   all[0].room = room_for(0);
   backlog_board board;
   board.update(all, 0);
