@@ -152,6 +152,8 @@ def test_a_lifetime_ends_messages_in_queues_only(nodes, hook):
     near, far = nodes
     lamp = near.client("lamp", clean=False)
     lamp.subscribe("taps/#", 1)
+    lamp.publish("auto/lamp", "it has all retained messages")
+    lamp.take()
     lamp.go_offline()
     app, modern = far.client("app"), far.client("modern", 5)
     app.publish_acked("taps/old", "old")

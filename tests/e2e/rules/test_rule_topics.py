@@ -2,8 +2,9 @@
 
 import pytest
 
-from kit.mock_backends import MockWebhook
-from kit.node import await_equal
+from kit import wire
+from kit.mock_backends import MockBroker, MockWebhook
+from kit.node import await_equal, wait_until
 from kit.postgresql_nodes import member
 from kit.releases import RELEASED, needs_released
 from kit.rules import await_rule, check
@@ -67,6 +68,19 @@ def test_commands_and_the_api_reach_them(deploy):
     assert device.take().topic == "$thing/down"
 
 
+def test_a_bridge_publishes_only_the_dollar_topics_that_it_names(deploy):
+    rule = {"id": "down", "type": "inbound", "connector": "remote", "remote_prefix": "site/"}
+    with MockBroker() as remote:
+        rules = [rule | {"topics": ["$thing/down/#", "+/wild"]}]
+        node = deploy.single({"connectors": [remote.connector()], "rules": rules})
+        device = node.client("device")
+        device.subscribe("$thing/#")
+        wait_until(lambda: remote.subscribes, what="the subscriptions")
+        for topic in ("$thing/wild", "$thing/down/p1"):
+            remote.connections[0].sendall(wire.publish(f"site/{topic}", "on", 5))
+        assert device.take().topic == "$thing/down/p1"
+
+
 @pytest.mark.parametrize(
     ("rules", "words"),
     [
@@ -84,9 +98,11 @@ def test_reserved_topics_and_loops_are_refused(dunlin_bin, tmp_path, rules, word
 
 @needs_released
 def test_such_a_rule_is_not_stored_beside_the_last_release(database, make_node, hook):
-    config = database.config() | {"connectors": [hook.connector()]}
+    key = {"name": "admin", "role": "admin", "secret": "the-key-of-an-administrator"}
+    config = database.config() | {"connectors": [hook.connector()], "http": {"keys": [key]}}
     old = member(make_node, "old", config, RELEASED).await_ready()
     new = member(make_node, "new", config).await_ready()
+    new.api.key = key["secret"]
     up = {"id": "up", "type": "outbound", "connector": "remote"}
 
     def put(rule):
