@@ -80,7 +80,8 @@ def test_only_the_own_copy_waits_and_it_is_not_lost(nodes, uid, reconnects):
     other, topic = far.client(f"{uid}other"), f"loaded/{uid}"
     other.subscribe(topic, 1)
     app = near.client(uid, 5, clean=False, props=PERSISTENT["props"] | {"receive_maximum": 5})
-    app.send(wire.subscribe(1, [("site/+/+", 1), (topic, 1)], 5) + wire.publish(topic, "end", 5, 1, 2))
+    filters = [("site/+/+", 1), (topic, 1)]
+    app.send(wire.subscribe(1, filters, 5) + wire.publish(topic, "end", 5, 1, 2))
     early = await_puback(app)
     assert other.take().payload == b"end"
     if reconnects:
@@ -150,6 +151,7 @@ def test_a_session_whose_connack_was_never_sent_is_not_resumed(deploy):
 
 def test_a_lifetime_ends_messages_in_queues_only(nodes, hook):
     near, far = nodes
+    hook.accepted.clear()  # of the other deployment
     lamp = near.client("lamp", clean=False)
     lamp.subscribe("taps/#", 1)
     lamp.publish("auto/lamp", "it has all retained messages")
@@ -158,7 +160,8 @@ def test_a_lifetime_ends_messages_in_queues_only(nodes, hook):
     app, modern = far.client("app"), far.client("modern", 5)
     app.publish_acked("taps/old", "old")
     app.publish_acked("home/p2p/lamp", "old")
-    assert far.api.call("POST", "/api/v1/messages", {"topic": "taps/api", "payload": "old", "qos": 1})[0] < 300
+    message = {"topic": "taps/api", "payload": "old", "qos": 1}
+    assert far.api.call("POST", "/api/v1/messages", message)[0] < 300
     app.publish_acked("taps/lasting", "first match")
     app.publish_acked("taps/state", "retained", retain=True)
     modern.publish_acked("taps/own", "own expiry", props={"message_expiry": 600})
@@ -167,7 +170,8 @@ def test_a_lifetime_ends_messages_in_queues_only(nodes, hook):
     lamp, worker = near.client("lamp", clean=False), near.client("worker")
     worker.subscribe("$share/g/taps/#", 1)
     for client in lamp, worker:
-        assert {client.take().payload for _ in range(3)} == {b"first match", b"retained", b"own expiry"}
+        got = {client.take().payload for _ in range(3)}
+        assert got == {b"first match", b"retained", b"own expiry"}
         client.expect_nothing()
     wait_until(lambda: len(hook.payloads()) == 4, what="the rule's messages")
     assert [m["payload"] for m in hook.accepted if "expiryS" in m] == ["own expiry"]

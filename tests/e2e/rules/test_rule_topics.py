@@ -10,6 +10,7 @@ from kit.releases import RELEASED, needs_released
 from kit.rules import await_rule, check
 
 pytestmark = pytest.mark.dunlin
+RESERVED = ("$SYS", "$share", "$delayed", "$withheld")
 INBOUND = {"id": "down", "type": "inbound", "queue": "down"}
 OUTBOUND = {"id": "up", "type": "outbound", "queue": "up"}
 
@@ -64,7 +65,8 @@ def test_commands_and_the_api_reach_them(deploy):
     node.api.queue_put("down", "on", {"topic": "$thing/p2p/p1", "dunlinCommandId": "c"})
     assert device.take().topic == "$thing/p2p/p1"
     device.subscribe("$thing/down", 1)
-    assert node.api.call("POST", "/api/v1/messages", {"topic": "$thing/down", "payload": "x"})[0] < 300
+    message = {"topic": "$thing/down", "payload": "x"}
+    assert node.api.call("POST", "/api/v1/messages", message)[0] < 300
     assert device.take().topic == "$thing/down"
 
 
@@ -84,11 +86,11 @@ def test_a_bridge_publishes_only_the_dollar_topics_that_it_names(deploy):
 @pytest.mark.parametrize(
     ("rules", "words"),
     [
-        *(([INBOUND | {"topic": t}], "rules.0.topic") for t in ("$SYS", "$share", "$delayed", "$withheld")),
+        *(([INBOUND | {"topic": t}], "rules.0.topic") for t in RESERVED),
         ([INBOUND | {"topics": ["$SYS/receipts/#"]}], "rules.0.topics.0"),
         ([OUTBOUND | {"topics": ["$share/g/a"]}], "rules.0.topics.0"),
         ([INBOUND | {"topics": ["/a/#"], "topic": "a"}], "cannot be combined"),
-        ([INBOUND | {"topics": ["/a/#"]}, OUTBOUND | {"topics": ["/+/b"], "queue": "down"}], "loop"),
+        ([INBOUND | {"topics": ["/a/#"]}, OUTBOUND | {"topics": ["#"], "queue": "down"}], "loop"),
     ],
 )
 def test_reserved_topics_and_loops_are_refused(dunlin_bin, tmp_path, rules, words):
