@@ -344,7 +344,7 @@ def test_only_hashes_are_stored_and_the_audit_log_survives_a_crash(make_node, tm
     assert sorted((e["kind"], e["subject"]) for e in entries) == [
         ("change", "1 user: bob"),
         ("change", "ann"),
-        ("secret_read", "ann"),
+        ("secret_read", ""),
         ("token", "home/#"),
     ]
 
