@@ -10,7 +10,7 @@
 namespace dunlin {
 
 void backlog_census::note(session_base& s) {
-  if (s.node().inboxes || (s.state().expiry_s() == 0 && !s.status().is_stored())) return forget(s);
+  if (s.status().is_stored() ? !has_local_queue(s) : s.state().expiry_s() == 0) return forget(s);
   auto& own = static_cast<session&>(s);
   const core::amount length = queue_length(s);
   const bool has_left_some = !s.connection() && s.state().to_client.in_flight() > 0;
