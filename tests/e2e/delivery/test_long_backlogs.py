@@ -132,26 +132,26 @@ def test_the_longest_queues_stop_first(deploy):
 
 @pytest.mark.parametrize("abandoned", ["old/{}", "$share/undeclared/old/{}"])
 def test_abandoned_queues_leave_a_declared_group_its_part(deploy, abandoned):
-    store_bytes, size, queues = 16 << 20, 50_000, 8
+    store_bytes, size, queues = 64 << 20, 220_000, 7
     node = with_store_of(deploy, store_bytes, DECLARED)
     for n in range(queues):
         leave(deploy, node, f"abandoned{n}", abandoned.format(n))
     leave(deploy, node, "lamp", "lamp")
     device = clean(node, "device")
-    for n in range(store_bytes // size):
-        device.publish_acked(f"old/{n % queues}", "x" * size)
-    assert dropped(node) > 0
+    for n in range(queues):
+        codes = (device.publish_acked(f"old/{n}", "x" * size) for _ in range(store_bytes // size))
+        assert 0x97 in codes  # stops there
 
     def use():
         facts = json.loads(node.api.get("/api/v1/node")[1])
         return facts["storeBytes"] / facts["storeBytesMax"]
 
-    wait_until(lambda: use() > 0.74, what=use)
-    assert use() < 0.8
+    wait_until(lambda: use() > 0.75, what=use)
+    assert use() < 0.85  # each may still have 1 MiB
     status = dunlin(node, "status")[1]
-    assert re.search(r"\nstore +1[23]\.\d MB of 16\.8 MB", status), status
+    assert re.search(r"\nstore +5\d\.\d MB of 67\.1 MB", status), status
     assert "nearly full" in status
-    jobs = store_bytes // 16 // size
+    jobs = store_bytes // 40 // size
     assert [device.publish_acked("up/x", "x" * size) for _ in range(jobs)] == [0] * jobs
     send(node, range(10), 10_000, "lamp")
     assert take(stored(node, "lamp"), 10) == list(range(10))

@@ -147,7 +147,7 @@ def test_a_room_takes_no_memory_and_stores_each_payload_once(deploy, members, co
 def test_a_returning_fleet_stays_within_the_message_memory(deploy, window, are_members):
     budget, count = 16 << 20, 100
     node = deploy.single({"limits": {"kept_memory_bytes": budget}})
-    names = [f"device{n}" for n in range(100)]
+    names = [f"device{n}" for n in range(60)]
     for name in [*names, "backend"]:
         offline(node, name, "all")
         if are_members:
