@@ -148,9 +148,9 @@ size_t room_in_memory(session_base& s, const core::amount& waiting, size_t most,
   const uint64_t spare = kept.spare_for_reads();
   if (spare / size >= most) return most;
   // Earlier readers keep their larger parts, so the parts must shrink faster than the free memory.
-  const uint64_t free_percent = kept.queue_max(false) * 200 / std::max<uint64_t>(half, 1);
-  const uint64_t part =
-      kept.queue_max(false) / 100 * free_percent / std::max<size_t>(backlog_reader::count, 1);
+  const uint64_t quarter = kept.queue_max(false);  // of the free memory
+  const uint64_t free_percent = 400 * quarter / std::max<uint64_t>(kept.max_bytes(), 1);
+  const uint64_t part = quarter / 100 * free_percent / std::max<size_t>(backlog_reader::count, 1);
   const size_t may_hold = std::max<size_t>(part / size, taken_soon) + 1;
   return std::clamp<size_t>(may_hold - own_messages(s, true, may_hold), spare / size, most);
 }
