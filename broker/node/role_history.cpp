@@ -1,4 +1,4 @@
-#include "broker/node/identity/role_history.hpp"
+#include "broker/node/role_history.hpp"
 
 #include <fstream>
 #include <iterator>
