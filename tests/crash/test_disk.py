@@ -96,8 +96,8 @@ def leave_paged_queue(disk, make_node, size):
     return node, payloads
 
 
-def make_a_write_fail(node):
-    """Sessions need no reserve, so they use up what RocksDB has allocated ahead."""
+def write_until_it_fails(node):
+    """Subscriptions are stored on a full disk too, and use up what RocksDB has allocated ahead."""
     s, numbers, topic = session(node, "filler"), itertools.count(1), "x" * 60_000
 
     def has_failed():
@@ -111,7 +111,7 @@ def make_a_write_fail(node):
 def test_a_paged_queue_drains_while_no_write_succeeds(disk, make_node):
     node, payloads = leave_paged_queue(disk, make_node, 10)
     with disk.full():
-        make_a_write_fail(node)
+        write_until_it_fails(node)
         with disk.full("more"):  # what closing the files has freed
             s = session(node, "backend")
             assert [s.take().payload for _ in payloads] == payloads
@@ -126,12 +126,13 @@ def test_a_paged_queue_drains_while_no_write_succeeds(disk, make_node):
 def test_a_backlog_that_goes_frees_a_disk_without_a_free_byte(disk, make_node, how):
     node, payloads = leave_paged_queue(disk, make_node, 4000)
     with disk.full():
-        wait_until(lambda: node.api.metrics()["dunlin_store_refuses", ()], what="a full disk")
+        write_until_it_fails(node)
         if how == "drain":
             s = session(node, "backend")
             assert [s.take().payload for _ in payloads] == payloads
         else:
-            assert dunlin(node, "clients", "end", "backend")[0] == 0
+            # Until the database is open again, the end is in force but not confirmed.
+            assert node.api.call("DELETE", "/api/v1/clients/backend/session")[0] in (200, 504)
         wait_until(lambda: shutil.disk_usage(disk.root).free > 60 << 20, what=node.log_tail)
         wait_until(lambda: node.api.metrics()["dunlin_store_refuses", ()] == 0, what="room")
         assert leave_queue(node, "next", 1) == take_queue(node, "next")

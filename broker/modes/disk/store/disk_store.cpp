@@ -290,7 +290,7 @@ void disk_store::look_at_room() {
   count_.paging_waits = spare == 0 && ledger_->pages().has_unwritten();
   // With it, a large backlog can be deleted even when other programs have taken the reserve.
   const uint64_t ballast_bytes = std::min<uint64_t>(disk.capacity / 32, 320 << 20);
-  if (disk.available < ballast_bytes || count_.disk_bytes < ballast_bytes / 2)
+  if (count_.disk_bytes < ballast_bytes / 2)
     ballast_.release();
   else if (count_.disk_bytes >= ballast_bytes && spare >= 2 * ballast_bytes)
     ballast_.hold(path_, ballast_bytes);
@@ -375,6 +375,7 @@ void disk_store::free_space() {
   const uint64_t shrunk_bytes = peak_bytes_ - std::min<uint64_t>(peak_bytes_, count_.disk_bytes);
   if (freed_bytes_ < freed_bytes_min && !db_.is_worth_a_flush(shrunk_bytes)) return;
   freed_bytes_ = peak_bytes_ = 0;
+  if (!has_room_) ballast_.release();
   db_.flush_soon();
 }
 
