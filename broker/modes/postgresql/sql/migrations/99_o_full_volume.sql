@@ -1,4 +1,7 @@
 -- Draining or ending a session has to free a full volume.
+--
+-- These statements stop no node, but wait for a running vacuum. So the file's name puts them before
+-- the migrations that lock tables exclusively in the same transaction.
 
 -- The space of deleted chunks is free only after a vacuum, which a few megabytes now cause.
 ALTER TABLE chunk SET (autovacuum_vacuum_threshold = 2000, toast.autovacuum_vacuum_threshold = 2000);
