@@ -14,7 +14,12 @@ pytestmark = pytest.mark.dunlin
 TOOL = RELEASES.parents[1] / "tools/schema.py"
 
 # The names of the migrations that were added after the last release.
-UNRELEASED: set[str] = {"99_o_rotated_logins.sql", "99_p_denied_delayed.sql", "99_t_queues_at_risk.sql", "99_o_full_volume.sql"}
+UNRELEASED: set[str] = {
+    "99_o_full_volume.sql",
+    "99_o_rotated_logins.sql",
+    "99_p_denied_delayed.sql",
+    "99_t_queues_at_risk.sql",
+}
 
 
 def released_migrations() -> list[tuple[str, ...]]:
