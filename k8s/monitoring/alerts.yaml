@@ -295,7 +295,7 @@ groups:
     expr: increase(dunlin_rule_dropped_total[10m]) > 0
     labels: {severity: warning}
     annotations:
-      summary: "The rule {{ $labels.rule }} at {{ or $labels.pod $labels.instance }} has dropped {{ $value | humanize }} messages, because its spool or a bridged session is full."
+      summary: "The rule {{ $labels.rule }} at {{ or $labels.pod $labels.instance }} has dropped {{ $value | humanize }} messages for lack of room."
       runbook: "Its backend misses those messages. Resume the rule, fix its backend, or raise its spool_bytes_max."
   - alert: DunlinRuleFails
     expr: dunlin_rule_state{state=~"misconfigured|stopped|unresponsive"} == 1
