@@ -235,7 +235,7 @@ BEGIN
   END IF;
   FOREACH i IN ARRAY coalesce(overflows, '{}') LOOP
     SELECT * INTO o FROM session WHERE id = ids[i];
-    IF o.node IS NULL AND may_purge_early(o.flags) THEN
+    IF o.node IS NULL AND may_purge_early(o.flags) AND NOT is_out_of_time() THEN
       PERFORM append_and_purge(o, counts[i], packs[i], sizes[i], body_ids[body_numbers[i]], expiries[i],
                                limits.messages_max, offline_max);
       CONTINUE;

@@ -128,8 +128,7 @@ CREATE FUNCTION may_purge_early(flags int) RETURNS bool LANGUAGE sql IMMUTABLE
   AS $$ SELECT flags & (flag_awaits_purge() | flag_has_left_group()) = flag_awaits_purge() $$;
 
 -- Part of append(), for such a session if it is offline and has no room. The new chunk may also have
--- messages of the lost subscription, so the queue takes all of it first. It exceeds its limits only once,
--- or if the time is up, until the sweep purges it.
+-- messages of the lost subscription, so the queue takes all of it first. It exceeds its limits only once.
 CREATE FUNCTION append_and_purge(s session, wanted int, pack bytea, pack_size int, pack_body bigint,
                                  pack_expires_ms bigint, messages_max bigint, bytes_max bigint)
 RETURNS void LANGUAGE plpgsql AS $$

@@ -71,7 +71,8 @@ BEGIN
     s := give_back(s, false);
   END IF;
   IF s.flags & flag_has_left_group() <> 0 THEN PERFORM note_left_groups(s); END IF;
-  IF NOT purges_later THEN s.flags := s.flags & ~flag_awaits_purge(); END IF;
+  -- After a sweep, messages that were matched before may still arrive, so append() may purge again.
+  IF NOT purges_later AND s.node IS NOT NULL THEN s.flags := s.flags & ~flag_awaits_purge(); END IF;
   UPDATE session SET node = NULL, waiting = NULL, presence = NULL,
       acked = s.acked, released = s.released, sent = s.sent, messages = s.messages, bytes = s.bytes,
       flags = s.flags, stored = s.stored, expiry_s = s.expiry_s, expires = s.expires,
