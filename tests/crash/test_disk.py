@@ -125,6 +125,8 @@ def test_a_paged_queue_drains_while_no_write_succeeds(disk, make_node):
 @pytest.mark.parametrize("how", ["drain", "end"])
 def test_a_backlog_that_goes_frees_a_disk_without_a_free_byte(disk, make_node, how):
     node, payloads = leave_paged_queue(disk, make_node, 4000)
+    node.stop()  # so that no cleanup of the paged messages' originals frees space later
+    node.start()
     with disk.full():
         write_until_it_fails(node)
         if how == "drain":
