@@ -18,7 +18,6 @@ dunlin_library(
     deps = [
         "//base",
         "//base:completion_guard",
-        "//broker/mqtt",
         "//proto:config",
         "//rules/queue:message_queue",
         "//runtime",

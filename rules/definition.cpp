@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "broker/mqtt/topic.hpp"
+#include "base/topic_filter.hpp"
 #include "rules/condition.hpp"
 
 namespace dunlin::rules {
@@ -22,7 +22,7 @@ std::vector<std::string> remote_filters_of(const proto::Rule& r) {
 
 bool matches_topic(const proto::Rule& r, std::string_view topic) {
   return std::ranges::any_of(filters_of(r),
-                             [topic](const std::string& f) { return mqtt::matches(f, topic); });
+                             [topic](const std::string& f) { return filter_matches(f, topic); });
 }
 
 std::shared_ptr<const condition> condition_of(const proto::Rule& r) {
