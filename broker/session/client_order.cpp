@@ -88,10 +88,9 @@ void client::resume_held() {
 
 // -- behind its subscriptions -------------------------------------------------
 
-// A single node needs no wait: its shards get the subscription before any later message.
+// A session has an order() where its subscriptions take effect only later.
 void client::subscribe_automatically() {
-  holds_connack_ =
-      subscriptions_.subscribe_automatically(*this, session_.node().inboxes != nullptr);
+  holds_connack_ = subscriptions_.subscribe_automatically(*this, order() != nullptr);
   if (holds_connack_) session_.connection()->hold_output_from(0);
 }
 
