@@ -29,7 +29,7 @@ def make_fleet():
 
 @pytest.fixture(params=["alike", "beside_release"] if RELEASED else ["alike"])
 def make_nodes(request, make_cluster):
-    """Three nodes. With RELEASED_PROGRAM, each test runs again with the last release as the second."""
+    """Three nodes. With RELEASED_PROGRAM, a test runs again with that as the second."""
 
     def make(config):
         nodes = make_cluster(3, config).nodes
