@@ -288,7 +288,8 @@ TEST_F(RoutesTest, RulesAreShownWithPlainNumbers) {
       "\"lastErrorMs\":1700000000123,\"damaged\":0,\"source\":\"api\",\"deadLettersKept\":0,"
       "\"connector\":\"\",\"topics\":[],\"clients\":[],\"omittedProperties\":0,"
       "\"localPrefix\":\"\",\"remotePrefix\":\"\",\"backlog\":0,\"deadLettersDropped\":0,"
-      "\"dropped\":0,\"dropping\":false,\"condition\":\"\",\"filtered\":0,\"unreadable\":0}\n");
+      "\"dropped\":0,\"dropping\":false,\"condition\":\"\",\"filtered\":0,\"unreadable\":0,"
+      "\"removed\":false}\n");
   std::string one = answer_.body;
   one.pop_back();
   EXPECT_EQ(ask("GET", "/api/v1/rules").body, "{\"rules\":[" + one + "],\"notHeard\":[]}\n");
