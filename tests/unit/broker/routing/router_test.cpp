@@ -34,6 +34,7 @@ struct fake_sender {
 class RouterTest : public ::testing::Test {
  protected:
   RouterTest() {
+    node_.put({});
     node_.shards.resize(4);
     node_.registries.resize(4);
   }
