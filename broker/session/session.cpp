@@ -213,7 +213,8 @@ void session::on(subscribed& s) {
   if (s.retained != subscribed::feed::unchanged) client_.note_feed(s);
   switch (s.to.who) {
     case reply_to::part::client:
-      return client_.shard_answered(s.to.request);
+      client_.shard_answered(s.to.request);
+      return client_.check_own_copies();  // before the next message, which then need not wait
     case reply_to::part::hook:
       if (hook_) hook_->replied(s.to.request);
       return;
