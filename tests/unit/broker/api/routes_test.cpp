@@ -150,7 +150,7 @@ TEST_F(RoutesTest, TheIndexListsEveryRoute) {
 }
 TEST_F(RoutesTest, MetricsAreTextWithTheRulesIn) {
   node_.fake_rules.all.resize(2);
-  queue_->topics_ = {{.name = "up", .groups = {{.name = "g", .lag = 7}}}};
+  queue_->topics_ = {{.name = "up", .expired_group = "", .groups = {{.name = "g", .lag = 7}}}};
   const std::string body = ask("GET", "/metrics").body;
   EXPECT_TRUE(body.starts_with("rules 2\n")) << body;
   EXPECT_NE(body.find("dunlin_queue_lag{queue=\"up\",group=\"g\"} 7\n"), std::string::npos) << body;
@@ -362,6 +362,7 @@ TEST_F(RoutesTest, QueuesAndTheirGroupsAreShownAndGroupsRemoved) {
        .messages = 9,
        .bytes = 900,
        .expired = 3,
+       .expired_group = "",
        .groups = {{.name = "g", .lag = 7, .delivered = 2, .damaged = 1, .idle_s = 1.5}}}};
   const std::string groups =
       R"("groups":[{"group":"g","lag":7,"delivered":2,"damaged":1,"idleS":1.5}]})";
