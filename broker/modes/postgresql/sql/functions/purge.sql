@@ -11,7 +11,7 @@ CREATE FUNCTION read_delivery(pack bytea, INOUT at int, OUT topic text) LANGUAGE
 DECLARE
   has_identifiers constant int := 8; has_expiry constant int := 8; has_properties constant int := 16;
   is_relabeled constant int := 32; is_relabeled_p2p constant int := 64; flags int;
-  route_key constant bytea := '&\000\013dunlinRoute'; properties bytea; key_at int;
+  route_key constant bytea := decode('26000b', 'hex') || 'dunlinRoute'::bytea; properties bytea; key_at int;
 BEGIN
   at := at + CASE WHEN get_byte(pack, at) & has_identifiers = 0 THEN 1
                   ELSE 5 + little_endian_int(pack, at + 1) END;
