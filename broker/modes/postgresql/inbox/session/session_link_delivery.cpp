@@ -37,7 +37,8 @@ bool session_link::intercept(deliver& d) {
   // Until the session is registered, the coordinator may know more of its inbox than it does.
   const uint64_t end = phase_.is_registered() ? known_end() : cursor::unknown_position;
   const bool qos0_waits =
-      session_.connection() && (replay_ || cursor_.has_waiting() || cursor_.position() < end);
+      session_.connection() &&
+      (replay_ || aside_writes_ > 0 || cursor_.has_waiting() || cursor_.position() < end);
   // Messages of groups that the shards serve need a position too.
   std::vector<core::delivery> own;
   const size_t removed = std::erase_if(d.items, [&](core::delivery& i) {
@@ -170,6 +171,7 @@ void session_link::refill() {
   core::tally t;
   std::vector<uint32_t> unsendable;
   p.unsendable = &unsendable;
+  p.moves_messages = aside_writes_ > 0;
   // Retained copies get later positions than a message that has to wait for them. What a
   // suspension has set aside must not return with it.
   std::function<bool(const core::delivery&)> sets_aside;
