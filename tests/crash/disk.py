@@ -49,6 +49,11 @@ class Disk:
         copy.replace(self.image)
         self.mount()
 
+    def take(self, size):
+        """Enlarges the file of full(), as far as possible."""
+        with open(self.root / "filler", "ab") as f, contextlib.suppress(OSError):
+            os.posix_fallocate(f.fileno(), os.fstat(f.fileno()).st_size, size)
+
     @contextlib.contextmanager
     def full(self, name="filler"):
         with open(self.root / name, "wb") as f:

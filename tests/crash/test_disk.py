@@ -96,14 +96,18 @@ def leave_paged_queue(disk, make_node, size):
     return node, payloads
 
 
-def write_until_it_fails(node):
+def write_until_it_fails(disk, node):
     """Subscriptions are stored on a full disk too, and use up what RocksDB has allocated ahead."""
     s, numbers, topic = session(node, "filler"), itertools.count(1), "x" * 60_000
 
     def has_failed():
+        freed = shutil.disk_usage(disk.root).free  # by a compaction, if no write has failed yet
+        if "sessions_not_stored" in node.log():
+            return True
+        disk.take(freed)
         n = next(numbers)
         s.send(subscribe(n, [(topic, n % 2)], 5))
-        return "sessions_not_stored" in node.log()
+        return False
 
     wait_until(has_failed, what="a failed write", every=0.01)
 
@@ -111,7 +115,7 @@ def write_until_it_fails(node):
 def test_a_paged_queue_drains_while_no_write_succeeds(disk, make_node):
     node, payloads = leave_paged_queue(disk, make_node, 10)
     with disk.full():
-        write_until_it_fails(node)
+        write_until_it_fails(disk, node)
         with disk.full("more"):  # what closing the files has freed
             s = session(node, "backend")
             assert [s.take().payload for _ in payloads] == payloads
@@ -128,7 +132,7 @@ def test_a_backlog_that_goes_frees_a_disk_without_a_free_byte(disk, make_node, h
     node.stop()  # so that no cleanup of the paged messages' originals frees space later
     node.start()
     with disk.full():
-        write_until_it_fails(node)
+        write_until_it_fails(disk, node)
         if how == "drain":
             s = session(node, "backend")
             assert [s.take().payload for _ in payloads] == payloads
