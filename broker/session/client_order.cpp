@@ -120,7 +120,6 @@ void client::release_own_copies_if_due() {
   if (!own) return;
   const auto ended = std::move(extras_->own);
   if (!extras_->output && extras_->aliases.empty()) extras_.reset();
-  if (ended->has_set_aside()) session_.storage().return_set_aside(session_);
   session_.take_back(ended->take_held());
 }
 

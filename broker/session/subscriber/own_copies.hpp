@@ -33,22 +33,17 @@ class own_copies {
   // Takes the messages that have to wait out of `d`, and returns their number.
   uint32_t hold(deliver& d) {
     return static_cast<uint32_t>(std::erase_if(d.items, [&](core::delivery& item) {
-      if (!admit(item)) return false;
+      if (item.exempt || item.share != 0 || !topics_.contains(stable_hash(item.msg->topic())))
+        return false;
+      waiting_ += {1, item.msg->footprint()};
       for (const auto& report : d.reports)
         if (report->note(*item.msg, true)) break;
       held_.push_back(std::move(item));
       return true;
     }));
   }
-  // For a message of an inbox. True: it has to wait, and the storage sets it aside.
-  bool admit(const core::delivery& d) {
-    if (d.exempt || d.share != 0 || !topics_.contains(stable_hash(d.msg->topic()))) return false;
-    waiting_ += {1, d.msg->footprint()};
-    return true;
-  }
-  // Then the wait ends early.
+  // If so, the wait ends early.
   bool is_full() const { return waiting_.exceeds(most); }
-  bool has_set_aside() const { return waiting_.messages > held_.size(); }
   std::vector<core::delivery> take_held() { return std::move(held_); }
 
  private:
@@ -57,7 +52,7 @@ class own_copies {
   absl::flat_hash_set<uint16_t> feeds_;   // the shards that have more retained messages
   absl::flat_hash_set<uint64_t> topics_;  // hashes
   std::vector<core::delivery> held_;
-  core::amount waiting_;  // held or set aside
+  core::amount waiting_;
 };
 
 }  // namespace dunlin

@@ -92,7 +92,6 @@ void cursor::note_moved(uint64_t cut, uint64_t next) {
   }
   moved_end_ = next;
   next_ = std::max(next_, next);
-  for (size_t i = 0; i < waiting_.size(); ++i) waiting_[i].end = std::max(waiting_[i].end, next);
   fetch_again();
 }
 
@@ -142,7 +141,7 @@ void cursor::keep_only(std::function<bool(const mqtt::message&)> filter) {
 
 void cursor::send(core::outgoing& to_client, const policy& p, std::string& out, core::tally& t) {
   while (true) {
-    send_waiting(p.moves_messages ? 0 : position(), to_client, p, out, t);
+    send_waiting(position(), to_client, p, out, t);
     if (!p.sends_inbox || out.size() > p.out_bytes_max || (stored_ && !align(to_client))) break;
     // After a crash the next owner resends from the committed position, whose packet identifiers
     // must not be in use for later messages.
@@ -228,9 +227,6 @@ void cursor::send_one(entry e, core::outgoing& to_client, const policy& p, std::
     ++t.queued;
     t.drop(e.what, dropped);
   }
-  if (p.sets_aside && !dropped && !was_sent && !is_released && !precedes_qos0(e) &&
-      (*p.sets_aside)(e.what))
-    return to_client.skip();
   // A retransmission must not replace what the replay knows of a later message on its topic.
   if (p.replay && e.what.msg && !dropped && !was_sent && e.what.share == 0) {
     if (!e.what.exempt)
@@ -276,15 +272,6 @@ void cursor::add_qos0(core::delivery d, uint64_t end, const retained_replay::mom
   waiting_bytes_ += static_cast<uint32_t>(d.msg->footprint());
   if (d.exempt) ++waiting_copies_;
   waiting_.emplace_back(waiting{end, std::move(d), when});
-}
-
-// Whether a later message on its topic waits, which would pass it if it were set aside.
-bool cursor::precedes_qos0(const entry& e) const {
-  for (size_t i = 0; i < waiting_.size(); ++i)
-    if (const waiting& w = waiting_[i];
-        !w.what.exempt && w.end > e.position && w.what.msg->topic() == e.what.msg->topic())
-      return true;
-  return false;
 }
 
 void cursor::resolve_unknown_positions() {

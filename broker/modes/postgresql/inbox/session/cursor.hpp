@@ -84,9 +84,6 @@ class cursor {
     bool is_slow = false;    // the client loses QoS 0 messages while its output is full
     retained_replay* replay = nullptr;
     std::vector<uint32_t>* unsendable = nullptr;  // gets the share of a message that is dropped
-    bool moves_messages = false;  // QoS 0 messages wait until the new positions are known
-    // True: it has set this unsent message aside. Null: none has to wait.
-    const std::function<bool(const core::delivery&)>* sets_aside = nullptr;
   };
   // Sends what the client's window allows.
   void send(core::outgoing& to_client, const policy& p, std::string& out, core::tally& t);
@@ -181,7 +178,6 @@ class cursor {
   bool align(core::outgoing& to_client) const;
   void send_to_clean(entry e, core::outgoing& to_client, const policy& p, std::string& out,
                      core::tally& t);
-  bool precedes_qos0(const entry& e) const;
   void send_waiting(uint64_t through, core::outgoing& to_client, const policy& p, std::string& out,
                     core::tally& t);
   bool was_finished(uint64_t position) const;

@@ -37,8 +37,7 @@ bool session_link::intercept(deliver& d) {
   // Until the session is registered, the coordinator may know more of its inbox than it does.
   const uint64_t end = phase_.is_registered() ? known_end() : cursor::unknown_position;
   const bool qos0_waits =
-      session_.connection() &&
-      (replay_ || aside_writes_ > 0 || cursor_.has_waiting() || cursor_.position() < end);
+      session_.connection() && (replay_ || cursor_.has_waiting() || cursor_.position() < end);
   // Messages of groups that the shards serve need a position too.
   std::vector<core::delivery> own;
   const size_t removed = std::erase_if(d.items, [&](core::delivery& i) {
@@ -171,19 +170,6 @@ void session_link::refill() {
   core::tally t;
   std::vector<uint32_t> unsendable;
   p.unsendable = &unsendable;
-  p.moves_messages = aside_writes_ > 0;
-  // Retained copies get later positions than a message that has to wait for them. What a
-  // suspension has set aside must not return with it.
-  std::function<bool(const core::delivery&)> sets_aside;
-  const client& from = session_.client_side();
-  if (own_copies* own = from.own_copies(); own && !(from.login() && from.login()->withheld())) {
-    sets_aside = [this, own](const core::delivery& d) {
-      const bool waits = own->admit(d);
-      if (waits) set_aside(d);
-      return waits;
-    };
-    p.sets_aside = &sets_aside;
-  }
   cursor_.send(session_.state().to_client, p, out, t);
   for (const uint32_t share : unsendable) session_.node().share_drops.add(share, 1);
   session_.home().count().published.add(t.queued);
