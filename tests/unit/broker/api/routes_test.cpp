@@ -221,7 +221,7 @@ TEST_F(RoutesTest, TheNodeTellsItsFacts) {
                 "\"reactors\":2,\"state\":\"ready\",\"reasons\":[],"
                 "\"roles\":\"none\",\"storeRefuses\":false,\"configurationRefused\":false,"
                 "\"loginServiceFails\":false,\"jwtKeys\":\"\","
-                "\"messagesIn\":0,\"messagesOut\":0,\"storeBytes\":0,\"storeBytesMax\":0}\n");
+                "\"storeBytes\":0,\"storeBytesMax\":0,\"messagesIn\":0,\"messagesOut\":0}\n");
 }
 TEST_F(RoutesTest, EveryRouteOfTheApiRefusesAnUnknownParameter) {
   size_t refused = 0;
