@@ -293,7 +293,7 @@ void writer::note_drops(const append_result& result) {
     const auto full = taken.find(a.queue);
     const bool drops =
         full != taken.end() && a.index >= full->second && result.for_failed_sessions == 0;
-    (drops ? a.of->is_dropped : a.of->is_spared) = true;
+    (drops ? a.of->is_dropped : a.of->is_taken) = true;
   }
   awaited_.clear();
 }
@@ -301,14 +301,15 @@ void writer::note_drops(const append_result& result) {
 // True: it has taken the job, because all inboxes have dropped one of its messages. Whether that
 // has another receiver is known when the shards have handled the batch, which they got earlier.
 bool writer::responds_after_shards(job& j) {
-  const auto is_lost = [](const placing& p) { return p.is_dropped && !p.is_spared; };
-  if (std::ranges::none_of(j.items, is_lost)) return false;
+  const auto is_lost = [](const outcome& o) { return o.is_dropped && !o.is_taken; };
+  if (!j.outcomes || std::ranges::none_of(*j.outcomes, is_lost)) return false;
   const auto respond = [this, is_lost, waiting = std::make_shared<job>(std::move(j))](auto&) {
     for (size_t i = 0; i < waiting->items.size(); ++i)
       if (const publish_item& item = waiting->batch.items[i];
-          is_lost(waiting->items[i]) && !item.msg->has_other_receiver())
+          is_lost(waiting->outcomes->at(i)) && !waiting->items[i].is_spared &&
+          !item.msg->has_other_receiver())
         waiting->response.refusals.push_back({item.slot, refused_by_receiver});
-    waiting->items.clear();
+    waiting->outcomes.reset();
     finish({std::move(*waiting)});
   };
   const completion_guard all([respond, coordinator = co_.address()] {

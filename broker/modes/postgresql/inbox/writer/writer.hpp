@@ -69,12 +69,15 @@ class writer {
     std::shared_ptr<const receivers> to = {};  // null: nobody
     key through{};                             // the receivers up to this one have it
     bool is_admitted = false, is_done = false;
-    // For a publisher that hears of drops: a receiver has lacked its share; another one has not.
-    bool is_dropped = false, is_spared = false;
+    bool is_spared = false;  // its publisher will not hear of a drop, whatever the appends find
   };
-  // A message of such a publisher in an append.
+  // What the appends have found: a receiver has lacked its share; another one has not.
+  struct outcome {
+    bool is_dropped = false, is_taken = false;
+  };
+  // A message in an append, if its publisher hears of drops.
   struct awaited_delivery {
-    placing* of = nullptr;  // its job ends after the append
+    std::shared_ptr<outcome> of = {};  // in job::outcomes
     int64_t queue = 0;
     uint32_t index = 0;  // among the messages of the append for this queue
   };
@@ -82,6 +85,8 @@ class writer {
     caf::strong_actor_ptr from = {};
     publish_batch batch = {};
     std::vector<placing> items = {};  // as in `batch`
+    // Null, or one for each item. Shared, because a job may be copied during an append.
+    std::shared_ptr<std::vector<outcome>> outcomes = {};
     size_t first_open = 0;            // of `items`
     accepted response = {};
     session_write extra = {};

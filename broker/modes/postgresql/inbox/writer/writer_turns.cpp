@@ -215,7 +215,10 @@ void writer::add_item(job& j, size_t index, turn& t) {
     if (!p.is_done) break;
     p.is_spared |= verdict != passage::passes || !j.batch.from.hears_of_drops ||
                    !item.for_inboxes || item.msg->retain() || has_cap(t.limits, s.group);
-    if (!p.is_spared) awaited_.push_back({&p, s.queue, t.call.count_of(s.queue)});
+    if (!p.is_spared) {
+      if (!j.outcomes) j.outcomes = std::make_shared<std::vector<outcome>>(j.items.size());
+      awaited_.push_back({{j.outcomes, &j.outcomes->at(index)}, s.queue, t.call.count_of(s.queue)});
+    }
     if (verdict == passage::passes) add_delivery(j, item, s, d, t);
     p.through = s.id;
   }
