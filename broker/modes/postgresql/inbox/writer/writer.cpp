@@ -305,9 +305,9 @@ bool writer::responds_after_shards(job& j) {
   if (!j.outcomes || std::ranges::none_of(*j.outcomes, is_lost)) return false;
   const auto respond = [this, is_lost, waiting = std::make_shared<job>(std::move(j))](auto&) {
     for (size_t i = 0; i < waiting->items.size(); ++i)
-      if (const publish_item& item = waiting->batch.items[i];
-          is_lost(waiting->outcomes->at(i)) && !waiting->items[i].is_spared &&
-          !item.msg->has_other_receiver())
+      if (const publish_item& item = waiting->batch.items[i]; is_lost(waiting->outcomes->at(i)) &&
+                                                              !waiting->items[i].is_spared &&
+                                                              !item.msg->has_other_receiver())
         waiting->response.refusals.push_back({item.slot, refused_by_receiver});
     waiting->outcomes.reset();
     finish({std::move(*waiting)});
