@@ -39,7 +39,7 @@ async function audit(page, place) {
     load: (query) => get('/api/v1/audit', {...query, cluster: true}), items: 'changes', empty: 'No entries.',
     note: (a) => a.databaseError && el('p.bad', 'Older entries are missing, because the database is unavailable: ', text(a.databaseError)),
     columns: ['Time', 'Key', 'Request', 'Subject', 'Status', 'Address', 'Node'],
-    row: (c) => [time(c.atMs), c.key ? text(c.key) : 'none', [c.method, ' ', text(c.path.replace('/api/v1', ''))], [text(c.subject), c.detail && el('div.hint', text(c.detail))],
+    row: (c) => [time(c.atMs), c.key ? text(c.key) : 'none', [c.method, ' ', text(c.path.replace('/api/v1', ''))], text(c.subject),
       el(c.status < 400 ? 'span' : 'span.bad', c.status), c.address, text(c.node)]});
   fill(place, el('h2', has('cluster') ? 'Audit log of the cluster' : 'Audit log'), list.place);
   await list.search();

@@ -6,14 +6,11 @@ let rights = new Set(), features = new Set();
 
 export const caller = {key: '', role: ''};
 
-// Such a hint tells a program which request to send.
-const is_for_programs = (hint) => /^send |\{"|\/api\/v1|\?\w+=/.test(hint);
-
 export class Refusal extends Error {
   constructor(status, {error, hint}) {
     super(error || `the node responded with status ${status}`);
     this.status = status;
-    this.hint = hint && !is_for_programs(hint) ? hint : '';
+    this.hint = hint || '';
   }
 }
 
@@ -23,22 +20,6 @@ export const or_refusal = (e) => { if (!(e instanceof Refusal) || e.status === 4
 // A header consists of bytes, so fetch() refuses other characters than those of Latin-1.
 const utf8_bytes = (text) => String.fromCharCode(...new TextEncoder().encode(text));
 
-const slow_ms = 1000;
-const slow_changes = new Set();
-
-// Shows a notice while a change takes long, as it does in an outage of the database.
-async function with_notice(response) {
-  const show = () => { document.getElementById('pending').hidden = !slow_changes.size; };
-  const timer = setTimeout(() => { slow_changes.add(response); show(); }, slow_ms);
-  try {
-    return await response;
-  } finally {
-    clearTimeout(timer);
-    slow_changes.delete(response);
-    show();
-  }
-}
-
 async function request(method, path, body, more_headers = {}) {
   const headers = {...more_headers};
   if (hasKey()) headers.Authorization = `Bearer ${utf8_bytes(sessionStorage.getItem(name))}`;
@@ -46,8 +27,7 @@ async function request(method, path, body, more_headers = {}) {
   const no_answer = () => {
     throw new Refusal(0, {error: 'The node is not responding', hint: method !== 'GET' && 'The request may have taken effect.'});
   };
-  const sent = fetch(path, {method, headers, body: body && JSON.stringify(body), keepalive: method === 'DELETE'});
-  const answer = await (method === 'GET' ? sent : with_notice(sent)).catch(no_answer);
+  const answer = await fetch(path, {method, headers, body: body && JSON.stringify(body)}).catch(no_answer);
   if (!answer.ok) throw new Refusal(answer.status, await answer.json().catch(() => ({})));
   return {said: await answer.json().catch(no_answer), tag: answer.headers.get('ETag')};
 }

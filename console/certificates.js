@@ -24,7 +24,6 @@ function draw_servers(place, listeners) {
     : el('p.hint', 'No listener uses TLS.'));
 }
 
-// `on_registered` gets the CA. A registered one is renewed, and keeps its name.
 async function registration_dialog(on_registered) {
   const {code} = await get('/api/v1/authorities/registration-code');
   const name = field('Name', {required: true}), said = el('p.bad', {role: 'alert'});
@@ -36,12 +35,13 @@ async function registration_dialog(on_registered) {
   const register = async (event) => {
     event.preventDefault();
     try {
-      on_registered(await call('POST', '/api/v1/authorities?keepName=true',
-        {name: value_of(name.input), certificate: ca.input.value, verification: proof.input.value}));
-      box.close();
+      await call('POST', '/api/v1/authorities',
+        {name: value_of(name.input), certificate: ca.input.value, verification: proof.input.value});
     } catch (e) {
-      say(said, text(e.message));
+      return say(said, text(e.message));
     }
+    box.close();
+    on_registered();
   };
   const box = el('dialog.wide', {onclose: () => box.remove(), 'aria-label': 'Register a CA'}, el('h2', 'Register a CA'),
     el('p', 'To prove that you have its private key, issue a certificate whose common name is the registration code:'),
@@ -91,7 +91,7 @@ function device_list(page, contains, ca_filter, names, change) {
 }
 
 export async function certificates(page) {
-  const [servers, authorities, said] = [el('section'), el('section'), el('p', {role: 'status'})];
+  const [servers, authorities, said] = [el('section'), el('section'), el('p.bad', {role: 'status'})];
   const is_admin = may('GET /api/v1/authorities'), registry = is_admin && has('catalog');
   const ca_filter = choice('CA', [], '', {id: 'issuer'}), names = new Map();
   const part = search_field('Subject or serial number contains');
@@ -102,10 +102,6 @@ export async function certificates(page) {
     is_outdated = true;
     page.refresh();
   }, 'small', `${verb} ${name}`);
-  const register = (before = new Set(names.keys())) => registration_dialog((ca) => {
-    fill(said, before.has(ca.id) && ['This CA was already registered as ', text(ca.name), '. It keeps that name, and has this certificate now.']);
-    page.refresh();
-  });
   const devices = device_list(page, part, ca_filter, names, change);
   fill(page.place, el('h1', 'Certificates'), servers, registry
     ? [said, authorities, el('section', el('h2', 'Device certificates'), devices.place)]
@@ -118,7 +114,7 @@ export async function certificates(page) {
     const all = cas.authorities ?? [];
     names.clear();
     all.forEach((ca) => names.set(ca.id, ca.name));
-    draw_authorities(authorities, all, change, () => register());
+    draw_authorities(authorities, all, change, () => registration_dialog(page.refresh));
     if (!draw_ca_filter(ca_filter.input, all)) devices.search();
     else if (is_outdated || !part.input.value) devices.reload();
     is_outdated = false;

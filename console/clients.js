@@ -7,13 +7,13 @@ import {button, choice, el, facts, failure, fill, no_response, say, sure, table,
 import {bytes, count, duration, number, time} from './format.js';
 import {draw_queue, is_loss, last_seen, message_search, timeline, why} from './history.js';
 import {client_link, receiver_link} from './links.js';
-import {exact_field, local_list, search_field, searched_now} from './list.js';
+import {exact_field, local_list, search_field} from './list.js';
 import {session_losses} from './losses.js';
 import {back_link, kept_search} from './search.js';
 import {watch} from './trace.js';
 
 // The API lists clients in the order of a hash, so the page sorts what it has loaded.
-const rows_max = 50, batch_max = 1000, refresh_requests_max = 2;
+const rows_max = 50, batch_max = 1000;
 
 export const state = (c) => el(c.connected ? 'span.state.good' : 'span.state',
   c.connected ? 'connected' : 'offline');
@@ -66,8 +66,8 @@ function draw_list(place, found, view, load_more) {
     ? `${number(view.first + 1)}–${number(view.first + rows.length)} of ${count(all.length, 'match', 'matches')}`
     : 'No client matches', is_partial ? ' so far. There may be more; sorting covers only these.' : '.'),
   all.length > 0 && list, el('div.buttons',
-    view.first > 0 && button('Previous page', show({first: view.first - rows_max}), 'paging'),
-    view.first + rows_max < all.length && button('Next page', show({first: view.first + rows_max}), 'paging'),
+    view.first > 0 && button('Previous page', show({first: view.first - rows_max})),
+    view.first + rows_max < all.length && button('Next page', show({first: view.first + rows_max})),
     found.next && button('Load more', load_more)));
 }
 
@@ -76,35 +76,27 @@ export async function clients(page) {
     address: search_field('IP address or network', {placeholder: '10.0.0.0/8'}),
     connected: choice('State', [['', 'all'], ['true', 'connected'], ['false', 'offline']], '', {onchange: () => search()})};
   const searched = kept_search(fields);
-  const [total, age, results] = [el('span.hint'), el('p.hint', {hidden: true}), el('section', {'aria-live': 'polite'})];
+  const [total, results] = [el('span.hint'), el('section', {'aria-live': 'polite'})];
   const view = {column: 0, sign: 1, first: 0};
-  let latest = 0, repeated;  // the query to refresh, unless its search was long
-  const load = async (query, before = [], {is_refresh} = {}) => {
+  let latest = 0;
+  const load = async (query, before = []) => {
     const mine = ++latest;
-    let requests = 1;
-    repeated = undefined;
     const goes_on = (so_far) => {
       if (page.over || mine !== latest) return false;
-      ++requests;
-      if (!is_refresh) fill(results, el('p.hint', `Searching… ${count(before.length + so_far.length, 'match', 'matches')} so far.`));
+      fill(results, el('p.hint', `Searching… ${count(before.length + so_far.length, 'match', 'matches')} so far.`));
       return true;
     };
     const found = await find_clients(query, batch_max, goes_on);
     if (mine !== latest) return;
     if (found.error?.status === 400) return fill(results, el('p.bad', {role: 'alert'}, 'Invalid search: ', text(found.error.message)));
     found.clients = before.concat(found.clients);
-    if (!before.length && requests <= refresh_requests_max) repeated = query;
-    age.hidden = Boolean(repeated);
-    fill(age, searched_now());
-    if (!is_refresh || view.first >= found.clients.length) view.first = 0;
-    draw_list(results, found, view, () => load({...query, from: found.next}, found.clients));
+    draw_list(results, found, Object.assign(view, {first: 0}), () => load({...query, from: found.next}, found.clients));
   };
   const search = () => load(searched());
   const submit = (event) => { event.preventDefault(); search(); };
   fill(page.place, el('div.title', el('h1', 'Clients'), total), el('form.fields', {onsubmit: submit, role: 'search'},
-    Object.values(fields).map((f) => f.parts), el('button.first', 'Search')), results, age, has('history') && message_search());
+    Object.values(fields).map((f) => f.parts), el('button.first', 'Search')), results, has('history') && message_search());
   await Promise.all([search(), page.keep_fresh(async () => {
-    if (repeated) load(repeated, [], {is_refresh: true});
     const node = await get('/api/v1/node', {cluster: true}), all = node.cluster ?? node;
     fill(total, `Total: ${all.notHeard?.length ? 'at least ' : ''}${count(all.sessions ?? 0, 'session')}, ${count(all.connections ?? 0, 'connection')}`);
   })]);

@@ -8,14 +8,14 @@ import {client_link, message_link} from './links.js';
 import {exact_field, paged_list} from './list.js';
 import {message_dialog} from './payload.js';
 
-const commands_max = 10, command_pages_max = 10, follow_ms = 1000, listed_max = 1000, slow_search_ms = 1000;
+const commands_max = 10, command_pages_max = 10, follow_ms = 1000;
 const states = ['queued', 'sent', 'awaiting_reply', 'acknowledged', 'replied', 'rejected', 'unconfirmed', 'expired',
   'cancelled', 'replaced', 'dropped'];
 
 const command_route = '/api/v1/clients/{id}/commands/{commandId}';
 const available = () => has('commands') && may('GET /api/v1/commands');
 const path_of = (c) => path`/api/v1/clients/${c.clientId}/commands/${c.commandId}`;
-const state_of = (c) => [outcome(c.state), c.reason && [': ', text(why(c.reason))], c.withdrawn && ', withdrawn'];
+const state_of = (c) => [outcome(c.state), c.reason && [': ', text(why(c.reason))]];
 const name_of = (c) => ['Command ', text(c.commandId), ' for ', client_link(c.clientId)];
 
 // crypto.randomUUID() needs HTTPS.
@@ -81,7 +81,7 @@ function action(c, done) {
     return button('Show reply', () => message_dialog(reply, [['Reply to', c.commandId], ['Content type', c.reply.contentType],
       ['Truncated', c.reply.truncated ? 'yes' : '']]), 'small', `Show reply to ${which}`);
   }
-  return ['queued', 'sent'].includes(c.state) && !c.withdrawn && may(`DELETE ${command_route}`) && button('Cancel', async () => {
+  return ['queued', 'sent'].includes(c.state) && may(`DELETE ${command_route}`) && button('Cancel', async () => {
     if (await sure(`Cancel the command ${which}?`, 'Cancel command', {decline: 'Keep it'})) done(await cancel(c).catch(failure));
   }, 'small', `Cancel ${which}`);
 }
@@ -90,33 +90,15 @@ const columns = ['Submitted', 'Command', 'Topic', 'State', 'Attempts', 'Finished
 const row = (c, done) => [time(c.createdMs), message_link(c.commandId), text(c.topic), state_of(c), number(c.attempts),
   time(c.finishedMs || c.expiresMs), action(c, done)];
 
-// The newest first. The store has no index by time, so every page needs the whole search.
-async function load_newest(page, {clientId, commandId, state, from: offset, max}) {
-  const began = Date.now(), first = Number(offset), end = Math.min(first + max, listed_max);
-  const open = state === 'open' || undefined, wanted = open ? '' : state;
-  const [route, query] = clientId ? [path`/api/v1/clients/${clientId}/commands`, {open, max: listed_max}]
-    : ['/api/v1/commands', {open, state: wanted, commandId, newest: true, max: Math.min(end + 1, listed_max)}];
-  const matches = (c) => (!wanted || c.state === wanted) && (!commandId || c.commandId === commandId);
-  let all = [], from = '';
-  do {
-    const part = await get(route, {...query, from});
-    all = [...all, ...part.commands.filter(matches)].sort((a, b) => b.createdMs - a.createdMs).slice(0, listed_max);
-    from = part.next;
-  } while (from && !page.over);
-  return {commands: all.slice(first, end), next: all.length > end ? String(end) : '', is_cut: all.length === listed_max && end === listed_max,
-    is_slow: Date.now() - began > slow_search_ms};
-}
-
 export async function commands(page) {
   if (!has('commands'))
     return fill(page.place, el('h1', 'Commands'), el('p.hint', 'Commands are disabled. Set commands.enabled: true, and restart the node.'));
   const said = el('p', {role: 'status'});
   const done = (words) => { if (words) say(said, words); list.reload(); };
-  const fields = {clientId: exact_field('Client ID'), commandId: exact_field('Command ID'),
+  const fields = {commandId: exact_field('Command ID'),
     state: choice('State', [['', 'all'], ['open', 'all open states'], ...states.map((s) => [s, why(s)])])};
   const list = paged_list(page, {fields, items: 'commands', empty: 'No command matches.',
-    load: (query) => load_newest(page, query),
-    note: (answer) => answer.is_cut && el('p.hint', `The list ends after the newest ${number(listed_max)}. Narrow the search to see older ones.`),
+    load: ({state, ...query}) => get('/api/v1/commands', {...query, ...(state === 'open' ? {open: true} : {state})}),
     columns: ['Client ID', ...columns], row: (c) => [client_link(c.clientId), ...row(c, done)]});
   fill(page.place, el('div.title', el('h1', 'Commands'), send_button('', done)), said, list.place);
   await page.keep_fresh(list.refresh);

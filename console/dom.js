@@ -128,20 +128,14 @@ export function button(name, action, kind = '', label = undefined) {
   return el(`button${kind && '.' + kind}`, {type: 'button', onclick, 'aria-label': label}, name);
 }
 
-// The first click of a double click can put another button under the pointer: that of the next row,
-// of a dialog or of another page. So the second click counts only for turning pages.
-addEventListener('click', (event) => {
-  if (event.detail < 2 || !event.target.closest('button:not(.paging), a')) return;
-  event.preventDefault();
-  event.stopPropagation();
-}, true);
+export const is_repeated_click = (event) => event.detail > 1;
 
 // Asks before something is gone. True when the person wants it. `losses` loads the lines that say
 // what is deleted, and nobody can confirm before it has ended.
 export function sure(question, act, {decline = 'Cancel', losses} = {}) {
   return new Promise((done) => {
     const end = (yes) => { box.close(); box.remove(); done(yes); };
-    const confirm = button(act, () => end(true), 'danger');
+    const confirm = button(act, (event) => { if (!is_repeated_click(event)) end(true); }, 'danger');
     const details = el('div.losses', {role: 'status'}, losses && 'Counting…');
     const box = el('dialog', {oncancel: () => end(false), 'aria-label': question}, el('p', text(question)), details,
       el('div.buttons.end', button(decline, () => end(false)), confirm));
@@ -156,10 +150,6 @@ export function sure(question, act, {decline = 'Cancel', losses} = {}) {
   });
 }
 
-// An error of the API calls a field by its name in the request, and people know only its label.
-const with_labels = (message, fields) => message.replace(/^\w+(?= (must|is) )|\b[a-z]+[A-Z]\w*/g,
-  (word) => (Object.hasOwn(fields, word) ? fields[word].input.labels[0].textContent : word));
-
 // Passes the values of the fields to `action`. If that fails, the dialog stays open and says why.
 export function form_dialog(title, hint, fields, verb, action, {wide = false} = {}) {
   const said = el('p', {role: 'status'}), confirm = el('button.first', verb);
@@ -167,7 +157,7 @@ export function form_dialog(title, hint, fields, verb, action, {wide = false} = 
     event.preventDefault();
     confirm.disabled = true;
     fill(said, 'Waiting for the node. Closing this dialog does not cancel the request.');
-    await action(values(fields)).then(() => box.close(), (e) => say(said, failure({...e, message: with_labels(e.message, fields)})));
+    await action(values(fields)).then(() => box.close(), (e) => say(said, failure(e)));
     confirm.disabled = false;
   };
   const inputs = Object.values(fields).map((f) => f.parts);

@@ -7,14 +7,12 @@ import {kept_search} from './search.js';
 
 const rows_max = 50, refresh_requests_max = 5;
 
-export const searched_now = () => `Searched at ${time(Date.now())}. A long search is not repeated by itself.`;
 export const search_field = (label, more = {}) => field(label, {type: 'search', ...more});
 // The node finds these values through an index.
 export const exact_field = (label) => search_field(label, {placeholder: 'case-sensitive'});
 
 // A list that the node searches. `load(query)` returns a response with `next`, whose array is
 // called `items`. A node limits the work of one request, so the list asks until its page is full.
-// A response with `is_slow` is not refreshed.
 export function paged_list(page, {fields = {}, load, items, columns, row, rows = (one, i) => [row(one, i)], empty, note}) {
   const results = el('div', {'aria-live': 'polite'}, el('p.hint', 'Loading…')), age = el('p.hint', {hidden: true});
   const searched = Object.keys(fields).length > 0 && kept_search(fields);
@@ -24,8 +22,8 @@ export function paged_list(page, {fields = {}, load, items, columns, row, rows =
     no_response('Entries', [...silent]), found.length > 0 && table('', columns, found.flatMap(rows)),
     searching ? el('p.hint', 'Searching…') : [!found.length && el('p.hint', at.length > 1 ? 'No more entries.' : empty),
       (at.length > 1 || Boolean(answer.next)) && el('div.buttons', el('span.hint', `Page ${at.length}`),
-        at.length > 1 && button('Previous page', () => go_to(at.slice(0, -1)), 'paging'),
-        answer.next && button('Next page', () => go_to([...at, answer.next]), 'paging'))]);
+        at.length > 1 && button('Previous page', () => go_to(at.slice(0, -1))),
+        answer.next && button('Next page', () => go_to([...at, answer.next])))]);
 
   async function reload({is_refresh} = {}) {
     const mine = ++latest, found = [], silent = new Set();
@@ -43,8 +41,8 @@ export function paged_list(page, {fields = {}, load, items, columns, row, rows =
       from = answer.next;
       is_loading = Boolean(from) && found.length < rows_max;
       if (!is_loading || !is_refresh) draw(found, answer, silent, is_loading);
-      age.hidden = requests <= refresh_requests_max && !answer.is_slow;
-      fill(age, searched_now());
+      age.hidden = requests <= refresh_requests_max;
+      fill(age, `Searched at ${time(Date.now())}. A long search is not repeated by itself.`);
     }
   }
 
@@ -72,8 +70,8 @@ export function local_list({label, columns, row, words, empty}) {
     fill(results, shown.length ? table('', columns, shown.map(row)) : el('p.hint', all.length ? 'No matches.' : empty),
       found.length > rows_max && el('div.buttons',
         el('span.hint', `${number(first + 1)}–${number(first + shown.length)} of ${number(found.length)}`),
-        first > 0 && button('Previous page', () => go_to(first - rows_max), 'paging'),
-        first + rows_max < found.length && button('Next page', () => go_to(first + rows_max), 'paging')));
+        first > 0 && button('Previous page', () => go_to(first - rows_max)),
+        first + rows_max < found.length && button('Next page', () => go_to(first + rows_max))));
   }
   return {place: el('div', form, results), show(now = []) { all = now; go_to(first); }};
 }

@@ -3,8 +3,7 @@
 //   const client = connect(url, {id, user, password}, {answer, message, closed});
 //   client.subscribe('home/#', 1);
 
-const [CONNECT, CONNACK, PUBLISH, PUBACK, PUBREC, PUBREL, PUBCOMP, SUBSCRIBE, SUBACK] = [1, 2, 3, 4, 5, 6, 7, 8, 9];
-const [UNSUBSCRIBE, UNSUBACK, DISCONNECT] = [10, 11, 14];
+const [CONNECT, CONNACK, PUBLISH, PUBACK, PUBREC, PUBREL, PUBCOMP, SUBSCRIBE, SUBACK, DISCONNECT] = [1, 2, 3, 4, 5, 6, 7, 8, 9, 14];
 const no_properties = 0;
 
 const utf8 = (text) => [...new TextEncoder().encode(text)];
@@ -48,7 +47,7 @@ export function connect(url, {id, user, password}, on) {
     if (type === PUBACK || type === PUBREC) on.answer(about(), body[2] ?? 0);
     if (type === PUBREC && (body[2] ?? 0) < 0x80) send(PUBREL, 2, body[0], body[1]);
     if (type === PUBREL) send(PUBCOMP, 0, body[0], body[1]);
-    if (type === SUBACK || type === UNSUBACK) on.answer(about(), body.at(-1));
+    if (type === SUBACK) on.answer(about(), body.at(-1));
     if (type === DISCONNECT) on.answer('the node disconnects', body[0] ?? 0);
     if (type !== PUBLISH) return;
     const message = read_message(flags, body);
@@ -73,7 +72,6 @@ export function connect(url, {id, user, password}, on) {
   };
   return {
     subscribe: (filter, qos) => send(SUBSCRIBE, 2, ask(`subscribe to ${filter}`), no_properties, string(filter), qos),
-    unsubscribe: (filter) => send(UNSUBSCRIBE, 2, ask(`unsubscribe from ${filter}`), no_properties, string(filter)),
     publish(topic, payload, qos, retain) {
       send(PUBLISH, qos << 1 | retain, string(topic), qos ? ask(`publish to ${topic}`) : [], no_properties, utf8(payload));
       if (!qos) on.answer(`publish to ${topic}`, 'unconfirmed');

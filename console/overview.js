@@ -60,7 +60,7 @@ function draw_totals(place, self, latest) {
 
 const state = (bad, name) => el(bad ? 'span.state.bad' : 'span.state.good', name);
 
-function draw_database(place, {database: d, storeBytes, storeBytesMax}) {
+function draw_database(place, d) {
   const known = d?.synchronousStandby !== undefined, counted = d?.countedMs > 0;
   fill(place, d && [el('h2', 'Database'), facts([
     ['Lease', state(!d.lease, d.lease ? 'held' : 'lost')],
@@ -72,21 +72,16 @@ function draw_database(place, {database: d, storeBytes, storeBytesMax}) {
     ['Queued messages', counted ? number(d.queuedMessages) : ''],
     ['Delayed messages', counted ? number(d.delayedMessages) : ''],
     ['Counted at', counted ? time(d.countedMs) : ''],
-    ['Size of messages', bytes(storeBytes) + (storeBytesMax ? ` of ${bytes(storeBytesMax)}` : '')],
+    ['Size of messages', bytes(d.queuedBytes) + (d.bytesMax ? ` of ${bytes(d.bytesMax)}` : '')],
   ])]);
 }
 
 const time_or_dash = (seconds) => (seconds === undefined ? '–' : duration(seconds));
 
-const receiver_state = (b) => (b.connected ? 'connected' : 'offline');
-
-function draw_backlogs(place, {backlogs = [], onlyThisNode}) {
-  const head = ['Receiver', 'State', 'Messages', 'Size', 'Oldest', 'Room for', 'Full in', 'Expires in', 'Dropped'];
-  fill(place, (backlogs.length > 0 || onlyThisNode) && [el('h2', 'Longest backlogs', onlyThisNode && ' of this node'),
-    onlyThisNode && el('p.hint', backlogs.length === 0 && 'None. ', 'Without a database, each node lists only its own.'),
-    backlogs.length > 0 && table('', head, backlogs.map((b) => [
-      ...(b.kind === 'queue' ? [queue_link(b.name), '–'] : [receiver_link(b.name, b.kind === 'group'), receiver_state(b)]),
-      number(b.messages), bytes(b.bytes),
+function draw_backlogs(place, {backlogs = []}) {
+  fill(place, backlogs.length > 0 && [el('h2', 'Longest backlogs'),
+    table('', ['Receiver', 'Messages', 'Size', 'Oldest', 'Room for', 'Full in', 'Expires in', 'Dropped'], backlogs.map((b) => [
+      b.kind === 'queue' ? queue_link(b.name) : receiver_link(b.name, b.kind === 'group'), number(b.messages), bytes(b.bytes),
       time_or_dash(b.oldestS), b.roomMessages === undefined ? '–' : count(b.roomMessages, 'message'), time_or_dash(b.fullInS),
       time_or_dash(b.expiresInS), number(b.dropped)]))]);
 }
@@ -121,7 +116,7 @@ export async function overview(page) {
     draw_alerts(alerts, wrong, stored.queues ?? []);
     draw_totals(totals, self, history.samples?.at(-1));
     nodes.draw(self, cluster, history.samples?.at(-1));
-    draw_database(database, self);
+    draw_database(database, self.database);
     fill(title, el('h2', 'Last hour', cluster && ' of the cluster'), no_response('Samples', history.notHeard));
     hour.draw(history);
     draw_backlogs(backlogs, longest);

@@ -41,8 +41,8 @@ function draw_messages(place, all, at, total, go_to) {
   fill(place, el('h2', 'Messages'), el('p.hint', all.length
     ? `${number(first + 1)}–${number(end)} of ${number(Math.max(total, end))}, oldest first, including acknowledged ones.`
     : 'No messages.'),
-  el('div.buttons', at.length > 1 && button('Previous page', () => go_to(at.slice(0, -1)), 'paging'),
-    all.length > 0 && end < total && [button('Next page', () => go_to([...at, end]), 'paging'),
+  el('div.buttons', at.length > 1 && button('Previous page', () => go_to(at.slice(0, -1))),
+    all.length > 0 && end < total && [button('Next page', () => go_to([...at, end])),
       button('Newest', () => go_to([...at, newest]))],
     button('Reload', () => go_to(all.length ? at : [0]))),
   all.length > 0 && table('', ['Time', 'Topic', 'Client ID', 'Payload', ''], all.map((m, i) => [time(m.bornMs),

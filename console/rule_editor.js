@@ -1,8 +1,7 @@
 // Creates or edits a rule, and tests it with a message that is not sent.
 
 import {call, find_with_tag, get, has, may, path} from './api.js';
-import {button, el, facts, field, fill, say, sure, text, value_of} from './dom.js';
-import {count} from './format.js';
+import {button, el, facts, field, fill, say, text, value_of} from './dom.js';
 import {rule_form} from './rule_form.js';
 import {back_link} from './search.js';
 
@@ -49,12 +48,9 @@ export async function rule_editor(page, id) {
   };
   const save = attempt(async (wanted) => {
     const new_id = value_of(name.input);
-    const former = !id && (await get('/api/v1/rules', {cluster: true})).rules?.find((r) => r.id === new_id);
-    if (former?.source) throw new Error(`A rule with the ID ${new_id} already exists.`);
-    const adopt = former?.lag > 0;
-    if (adopt && !await sure(`A removed rule with the ID ${new_id} has left ${count(former.lag, 'message')}. This rule would send them to its own `
-      + 'destination. To avoid that, choose another ID, or discard them on the page of the removed rule.', 'Save and send them')) return;
-    await call('PUT', path`/api/v1/rules/${new_id}?adopt=${adopt}`, wanted, id ? tag && {'If-Match': tag} : {'If-None-Match': '*'});
+    if (!id && (await get('/api/v1/rules')).rules?.some((r) => r.id === new_id && r.source))
+      throw new Error(`A rule with the ID ${new_id} already exists.`);
+    await call('PUT', path`/api/v1/rules/${new_id}`, wanted, id ? tag && {'If-Match': tag} : {'If-None-Match': '*'});
     location.hash = `#/rules/${new_id}`;
   });
   const test = attempt(async (wanted) => {

@@ -10,8 +10,7 @@ function keys_of(stored) {
   const lines = (label) => labeled(`${label}, one per line`, el('textarea', {rows: 2, required: true, spellcheck: 'false'}));
   const needed = (label) => field(label, {required: true}), checkbox = (label) => field(label, {type: 'checkbox'});
   const consumes = (is) => is.inbound && !is.mqtt;
-  const by_parent = (is) => consumes(is) && !(stored.type === 'inbound' && stored.queue && stored.topics) ||
-    is.outbound && !is.mqtt && stored.type === 'outbound' && stored.topic;
+  const by_parent = (is) => consumes(is) || is.outbound && !is.mqtt && stored.type === 'outbound' && stored.topic;
   const by_group = (is) => is.status && stored.type === 'status' && stored.group;
   return [
     ['topics', lines('Topic filters'), (is) => !is.status && !by_parent(is), {outbound: 'sensors/#', inbound: 'commands/#'}],

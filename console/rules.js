@@ -1,7 +1,7 @@
 // Rules and queues, and the messages that a rule could not deliver.
 
-import {call, find, get, has, may, or_refusal, path} from './api.js';
-import {button, el, facts, failure, fill, say, sure, table, text} from './dom.js';
+import {call, find, get, has, may, path} from './api.js';
+import {button, el, facts, failure, fill, say, sure, text} from './dom.js';
 import {count, duration, number, rate, time} from './format.js';
 import {local_list, paged_list, search_field} from './list.js';
 import {message_dialog, preview} from './payload.js';
@@ -11,8 +11,7 @@ import {back_link} from './search.js';
 
 export const rule_link = (id) => el('a', {href: `#/rules/${encodeURIComponent(id)}`}, text(id));
 export const is_failing = (r) => !['running', 'paused', 'standby'].includes(r.state);
-const state = (r) => el(r.state === 'running' ? 'span.state.good' : is_failing(r) ? 'span.state.bad' : 'span.state',
-  r.removed && r.state !== 'removed' ? `removed, still ${r.state}` : r.state);
+const state = (r) => el(r.state === 'running' ? 'span.state.good' : is_failing(r) ? 'span.state.bad' : 'span.state', r.state);
 const filters = (r, prefix = '') => r.topic || r.topics?.map((filter) => prefix + filter).join(', ');
 const local = (r) => text(r.type === 'status' ? `clients ${r.clients?.join(', ') || r.group}` : filters(r, r.localPrefix) ?? '');
 const remote = (r) => (r.queue && !r.connector && has('embedded_queue') ? queue_link(r.queue)
@@ -73,45 +72,30 @@ function letter_list(page, route) {
     row: (d, i) => [...cells(d).map(text), preview(d), button('View', () => view(d), 'small', `View dead letter ${i + 1}`)]});
 }
 
-function draw_spool(place, answer) {
-  const names = ['Stored', 'Topic', 'Client ID'], cells = (m) => [time(m.timeMs), m.topic, m.clientId];
-  const view = (m) => message_dialog(m, cells(m).map((value, i) => [names[i], value]));
-  fill(place, answer instanceof Error ? failure(answer) : answer?.messages?.length > 0 && table('The oldest ones', [...names, 'Payload', ''],
-    answer.messages.map((m, i) => [...cells(m).map(text), preview(m), button('View', () => view(m), 'small', `View waiting message ${i + 1}`)])));
-}
-
 export async function rule(page, id) {
   const here = path`/api/v1/rules/${id}`, letters_route = '/api/v1/rules/{id}/dead-letters';
   const [now, about_letters, said] = [el('section'), el('div'), el('p', {role: 'status'})];
   const list = letter_list(page, `${here}/dead-letters`);
   const letters = el('section', {hidden: true}, el('h2', 'Dead letters'), about_letters, list.place);
-  const [spool, failed_since] = [el('div'), el('span')];
-  let failed_before;  // the rule's count of dead letters when the last retry began
-  const act = (send, done, more) => async () => {
+  const act = (send, done) => async () => {
     fill(said, 'Working…');
-    say(said, await send().then((n) => [`${count(n, 'message')} ${done}.`, more], failure));
+    say(said, await send().then((n) => `${count(n, 'message')} ${done}.`, failure));
     await Promise.all([list.reload(), page.refresh()]);
   };
   // Only as many as there are now: those that fail again come back to the list.
   const retry = act(async () => {
     const all = (await get(here)).deadLettersKept ?? 0;
-    failed_before = (await get(here, {cluster: true})).deadLetters;
     let tried = 0;
     for (let n = 1; n && tried < all; tried += n) {
       n = (await call('POST', `${here}/dead-letters/retry?max=${Math.min(all - tried, 1000)}`)).count ?? 0;
     }
     return tried;
-  }, 'queued for another attempt', failed_since);
+  }, 'retried');
   const remove = act(async () => (await call('DELETE', `${here}/dead-letters`)).count, 'deleted');
   const ask_and_remove = async () => {
     if (await sure(`Delete all dead letters of ${id}?`, 'Delete',
       {losses: async () => [count((await get(here)).deadLettersKept, 'dead letter')]})) await remove();
   };
-  const discard = async () => {
-    if (await sure(`Discard the waiting messages of ${id}?`, 'Discard', {losses: async () => [count((await get(here, {cluster: true})).lag, 'message')]}))
-      await act(async () => (await call('DELETE', `${here}/spool`)).count, 'discarded')();
-  };
-  const waiting = el('section', {hidden: true}, el('div.title', el('h2', 'Waiting messages'), button('Discard all', discard)), spool);
   const remove_rule = async () => {
     const losses = async () => {
       const r = await get(here, {cluster: true});
@@ -127,7 +111,7 @@ export async function rule(page, id) {
     page.refresh();
   });
   fill(page.place, back_link('Rules and queues', 'rules'), el('h1', text(id)), now,
-    switches, said, waiting, letters);
+    switches, said, letters);
   await page.keep_fresh(async () => {
     const [known, own] = await Promise.all([load_rules(), has('cluster') && find(here)]);
     const r = known.rules?.find((one) => one.id === id);
@@ -135,14 +119,10 @@ export async function rule(page, id) {
       && [switch_to(r.state === 'paused' ? 'Resume' : 'Pause'),
         button('Edit', () => { location.hash = `#/edit-rule/${encodeURIComponent(id)}`; }),
         button('Remove rule', remove_rule)],
-    r?.connector && may('POST /api/v1/connectors/{name}/test') && button('Test connector', () => test_connector(said, r.connector)),
-    r?.source === 'config' && may_edit() && el('span.hint', 'This rule is defined in the configuration file. Change it there, and reload the nodes.'));
+    r?.connector && may('POST /api/v1/connectors/{name}/test') && button('Test connector', () => test_connector(said, r.connector)));
     letters.hidden = !r;
-    waiting.hidden = !(r?.removed && r.lag > 0 && r.type !== 'inbound' && may('GET /api/v1/rules/{id}/spool'));
     if (!r) return fill(now, missing_nodes(known), no_such_rule());
     draw_rule(now, r, known);
-    fill(failed_since, r.deadLetters > failed_before && el('span.bad', ` Since then, ${count(r.deadLetters - failed_before, 'message has', 'messages have')} failed.`));
-    draw_spool(spool, !waiting.hidden && await get(`${here}/spool`, {max: 50}).catch(or_refusal));
     const total = (has('cluster') ? own : r)?.deadLettersKept ?? 0, elsewhere = r.deadLettersKept - total;
     fill(about_letters, elsewhere > 0 && el('p.hint', `Other nodes hold ${count(elsewhere, 'dead letter')}. Open their consoles to manage those.`),
       total > 0 && el('div.buttons', r.state === 'removed' ? el('span.hint', 'To retry them, add the rule again.')

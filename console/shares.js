@@ -4,7 +4,7 @@ import {call, find, get, may, path} from './api.js';
 import {button, el, facts, failure, fill, no_response, say, sure, table, text} from './dom.js';
 import {bytes, count, number} from './format.js';
 import {client_link} from './links.js';
-import {paged_list, search_field} from './list.js';
+import {paged_list} from './list.js';
 import {session_losses, share_name} from './losses.js';
 import {back_link} from './search.js';
 
@@ -15,7 +15,7 @@ const members = (s) => el(is_stranded(s) ? 'span.bad' : 'span', `${number(s.conn
   s.offlineMembers > 0 && `, ${number(s.offlineMembers)} offline`);
 
 // Whether a topic matches both filters.
-export function overlap(a, b) {
+function overlap(a, b) {
   const [x, y] = [a.split('/'), b.split('/')];
   if (a.startsWith('$') !== b.startsWith('$')) return false;
   for (let i = 0; i < Math.max(x.length, y.length); ++i) {
@@ -25,17 +25,10 @@ export function overlap(a, b) {
   return true;
 }
 
-// Of $share/NAME/FILTER, or of a filter alone.
-export function split_share(words = '') {
-  const [, name, filter = words] = /^\$share\/([^/]+)\/?(.*)$/.exec(words) ?? [];
-  return {name, filter};
-}
-
 // The node cannot search them by topic.
-async function load_shares({filter: words, from, max}) {
-  const page = await get('/api/v1/shares', {from, max: words ? 1000 : max}), {name, filter} = split_share(words);
-  const matches = (s) => s.name === words || (!name || s.name === name) && (!filter || overlap(s.filter, filter));
-  return {...page, shares: page.shares.filter(matches)};
+async function load_shares({filter, from, max}) {
+  const page = await get('/api/v1/shares', {from, max: filter ? 1000 : max});
+  return {...page, shares: page.shares.filter((s) => !filter || overlap(s.filter, filter))};
 }
 
 export const share_list = (page, more) => paged_list(page, {load: load_shares, items: 'shares',
@@ -46,8 +39,7 @@ export const share_list = (page, more) => paged_list(page, {load: load_shares, i
 const restart_hint = () => el('p.hint', 'Without PostgreSQL, a restart of the node resets the count of dropped messages.');
 
 export async function shares(page) {
-  const list = share_list(page, {fields: {filter: search_field('Name, topic or filter')},
-    empty: 'None found. Clients form one by subscribing to $share/NAME/FILTER.'});
+  const list = share_list(page, {empty: 'None. Clients form one by subscribing to $share/NAME/FILTER.'});
   fill(page.place, el('h1', 'Shared subscriptions'), el('section', list.place), restart_hint());
   await page.keep_fresh(list.refresh);
 }

@@ -8,7 +8,7 @@ import {client_link} from './links.js';
 import {paged_list} from './list.js';
 import {dialog, payload_view} from './payload.js';
 import {kept_search} from './search.js';
-import {share_list, split_share} from './shares.js';
+import {share_list} from './shares.js';
 
 const filters_max = 20;
 
@@ -72,9 +72,9 @@ export async function topics(page) {
   const topic = el('input', {id: 'topic', type: 'search', autocomplete: 'off', spellcheck: 'false',
     placeholder: 'home/kitchen/lamp or home/#'});
   const said = el('p', {role: 'status'}), metrics = el('section'), searched = kept_search({filter: {input: topic}});
-  const groups = share_list(page, {note: () => el('h2', 'Shared subscriptions'), empty: 'No shared subscription matches.'});
-  const lists = [subscription_list(page), groups, retained_list(page, said)];
-  const search = ({filter} = searched()) => Promise.all(lists.map((list) => list.search({filter: list === groups ? filter : split_share(filter).filter})));
+  const lists = [subscription_list(page), share_list(page, {note: () => el('h2', 'Shared subscriptions'),
+    empty: 'No shared subscription matches.'}), retained_list(page, said)];
+  const search = () => Promise.all(lists.map((list) => list.search(searched())));
   const submit = (event) => { event.preventDefault(); search(); };
   fill(page.place, el('div.title', el('h1', 'Topics'), el('a', {href: '#/shares'}, 'Shared subscriptions')),
     el('form.search', {onsubmit: submit, role: 'search'},

@@ -1,7 +1,7 @@
 // What one client sends and receives, while somebody looks.
 
 import {call, call_if_exists, find} from './api.js';
-import {button, el, failure, fill, text} from './dom.js';
+import {button, el, failure, fill, is_repeated_click, text} from './dom.js';
 import {bytes, count, time} from './format.js';
 
 const rows_max = 200, payload_bytes_max = 80;
@@ -16,7 +16,7 @@ function row(e) {
 export function watch(page, place, id) {
   const rows = el('tbody'), said = el('p.hint', {role: 'status'});
   let trace;
-  const toggle = button('', () => (trace ? end() : begin().catch(fail)));
+  const toggle = button('', (event) => !is_repeated_click(event) && (trace ? end() : begin().catch(fail)));
   const draw = () => fill(toggle, trace ? 'Stop trace' : 'Start trace');
   const end = () => {
     if (trace) call_if_exists('DELETE', `/api/v1/traces/${trace}`).catch(() => {});
@@ -24,7 +24,7 @@ export function watch(page, place, id) {
     draw();
   };
   const begin = async () => {
-    trace = (await call('POST', '/api/v1/traces', {clientId: id, durationS: 600, idleS: 10, payloadBytes: payload_bytes_max})).id;
+    trace = (await call('POST', '/api/v1/traces', {clientId: id, durationS: 600, payloadBytes: payload_bytes_max})).id;
     if (page.over) return end();
     draw();
     follow(trace).catch(fail);
@@ -44,8 +44,7 @@ export function watch(page, place, id) {
     }
   };
   const fail = (e) => { end(); fill(said, failure(e)); };
-  addEventListener('pagehide', end);
-  page.on_leave(() => { removeEventListener('pagehide', end); end(); });
+  page.on_leave(end);
   draw();
   fill(place, el('h2', 'Packet trace'), toggle, said, el('div.scroll.packets', el('table', rows)));
 }

@@ -10,11 +10,8 @@ import {exact_field, local_list, paged_list, search_field} from './list.js';
 import {session_losses} from './losses.js';
 import {dialog} from './payload.js';
 import {back_link} from './search.js';
-import {overlap, split_share} from './shares.js';
 
-// A user without own rules would get those of a role. This rule allows nothing, and hides no grant.
-const placeholder = {filter: '$none', deny: 'publish'};
-const lost_subscriptions = 'A client that loses a subscription is disconnected, and the messages queued for that subscription are deleted.';
+const nothing = {filter: '#', deny: 'all'};  // a user without any right would get those of a role
 const actions = {all: 'publish and subscribe', publish: 'publish', subscribe: 'subscribe'};
 
 const denies = (t) => Boolean(t.deny) && t.deny !== 'none';
@@ -34,29 +31,17 @@ const password_field = () => field('Password', {type: 'password', autocomplete: 
 const show_password = (u) => dialog('Password', el('h2', 'The password of ', text(u.name)),
   el('p.hint', 'Copy it now. The console does not show it again.'), el('pre', u.secret));
 
-async function purge_losses(name) {
-  const {all, is_partial} = await get_all('/api/v1/clients', {userName: name}, 'clients');
-  return all.length || is_partial ? (await session_losses(all, {is_partial})).lines : [];
-}
-
-async function may_replace_namesake(name) {
-  const lines = await purge_losses(name);
-  return !lines.length || sure(`The name ${name} has sessions. If they are those of a removed user with another password, `
-    + 'adding this user ends them, and cancels their open commands.', 'Add anyway', {losses: async () => lines});
-}
-
 export async function users(page, place) {
   const said = el('p', {role: 'status'}), roles = await role_names();
   const list = paged_list(page, {fields: {prefix: exact_field('Name begins with'), contains: search_field('Name contains')},
     load: (query) => get('/api/v1/users', query), items: 'users', columns: ['User', 'Role', 'Grants', 'Changed'],
     row: (u) => [user_link(u.name), role_of(u), u.grants?.length ?? 0, u.changedMs ? time(u.changedMs) : ''],
     empty: 'No user matches. Users of the configuration file are not listed.'});
-  const add = () => form_dialog('Add a user', 'It can log in on all nodes. A removed user of this name is purged, unless it had this password.',
+  const add = () => form_dialog('Add a user', 'It can log in on all nodes.',
     {name: field('Name', {required: true}), secret: password_field(), role: role_choice(roles)}, 'Add', async (wanted) => {
       if (await is_configured(wanted.name) || await find_user(wanted.name)) throw new Error('A user with this name already exists');
-      if (!await may_replace_namesake(wanted.name)) throw new Error('No user was added');
       const added = await call('POST', '/api/v1/users', wanted);
-      fill(said, 'Added ', user_link(added.name), '.', added.purgedFormerUser && ' The removed user of this name is purged.');
+      fill(said, 'Added ', user_link(added.name), '.');
       if (!wanted.secret) show_password(added);
       list.reload();
     });
@@ -66,7 +51,6 @@ export async function users(page, place) {
 }
 
 const same = (a, b) => a.filter === b.filter && a.allow === b.allow && a.deny === b.deny;
-const is_placeholder = (t) => same(t, {...placeholder, allow: t.allow});
 
 // The ACL rules that apply to a user. Each has a `source`: role, own or grant.
 function permission_list(name, done) {
@@ -74,7 +58,7 @@ function permission_list(name, done) {
   const remove_own = async (t) => {
     const now = await get(here), left = (now.topics ?? []).filter((other) => !same(other, t));
     // A custom identity has no role.
-    await call('POST', '/api/v1/users?keepGrants=true', {...now, topics: left.length || now.signMode ? left : [placeholder]});
+    await call('POST', '/api/v1/users?keepGrants=true', {...now, topics: left.length || now.signMode ? left : [nothing]});
     return denies(t) ? `${t.filter} is not denied to ${name} any more.` : `${name} may not ${action_of(t)} to ${t.filter} any more.`;
   };
   const remove_grant = async (t) => {
@@ -84,24 +68,22 @@ function permission_list(name, done) {
   const remove = (t) => async () => {
     const question = denies(t) ? `Remove the denial of ${t.filter}? The other permissions of ${name} then apply there.`
       : `Revoke "${action_of(t)}" to ${t.filter} from ${name}?`;
-    const effects = [t.source === 'own' && 'Its clients are disconnected.', !denies(t) && action_of(t) !== actions.publish && lost_subscriptions];
-    if (await sure([question, ...effects].filter(Boolean).join(' '), verb(t))) done(await (t.source === 'own' ? remove_own : remove_grant)(t).then(text, failure));
+    if (await sure(question + (t.source === 'own' ? ' Its clients are disconnected.' : ''), verb(t))) done(await (t.source === 'own' ? remove_own : remove_grant)(t).then(text, failure));
   };
+  const stays = (t) => t.source === 'role' || t.source === 'own' && same(t, {...nothing, allow: t.allow});
   return local_list({label: 'Topic filter contains', words: (t) => t.filter, empty: 'None.',
     columns: ['Topic filter', 'Effect', 'Action', 'Source', ''], row: (t) => [text(t.filter), effect_of(t), action_of(t), t.source,
-      t.source !== 'role' && button(verb(t), remove(t), 'small', `${verb(t)}: ${action_of(t)} to ${t.filter}`)]});
+      !stays(t) && button(verb(t), remove(t), 'small', `${verb(t)}: ${action_of(t)} to ${t.filter}`)]});
 }
 
 const describe = (t) => `${denies(t) ? 'deny' : 'allow'} ${action_of(t)}`;
 
 // A user has one allowing and one denying grant for a filter at most, so a new one replaces its like.
-// `rules` are those of permission_list().
-async function add_grant(name, wanted, rules) {
+async function add_grant(name, wanted) {
   const route = path`/api/v1/users/${name}/grants`, {filter} = wanted;
   const others = (await get(route)).grants?.filter((g) => g.filter === filter) ?? [];
   const replaced = others.find((g) => denies(g) === denies(wanted) && action_of(g) !== action_of(wanted));
-  const shares_action = (t) => [action_of(wanted), actions.all].includes(action_of(t)) || action_of(wanted) === actions.all;
-  const denial = !denies(wanted) && rules.find((t) => denies(t) && shares_action(t) && overlap(t.filter, split_share(filter).filter));
+  const denial = !denies(wanted) && others.find(denies);
   if (replaced) {
     const lost = action_of(wanted) !== actions.all && (action_of(wanted) === actions.publish ? 'subscribing' : 'publishing');
     const effect = lost ? ` The grant then no longer ${denies(wanted) ? 'denies' : 'allows'} ${lost}.` : '';
@@ -110,7 +92,12 @@ async function add_grant(name, wanted, rules) {
   }
   await call('POST', route, wanted);
   return text(`The grant for ${filter} is ${replaced ? 'replaced' : 'added'}.`
-    + (denial ? ` The rule "${describe(denial)}" for ${denial.filter} stays, and a denial wins.` : ''));
+    + (denial ? ` Its grant "${describe(denial)}" stays, and a denial wins.` : ''));
+}
+
+async function purge_losses(name) {
+  const {all, is_partial} = await get_all('/api/v1/clients', {userName: name}, 'clients');
+  return (await session_losses(all, {is_partial})).lines;
 }
 
 async function purge_user(here) {
@@ -128,7 +115,7 @@ export async function user(page, name) {
   const here = path`/api/v1/users/${name}`, said = el('p', {role: 'status'}), summary = el('section');
   const done = (words) => { say(said, words); page.refresh(); };
   const roles = (await get('/api/v1/roles')).roles ?? [], permissions = permission_list(name, done);
-  let u, rules = [];
+  let u;
   const reset = () => form_dialog(`Reset the password of ${name}`, 'Its clients are disconnected.',
     {secret: password_field()}, 'Reset', async (wanted) => {
       const changed = await call('PUT', `${here}/password`, wanted);
@@ -141,10 +128,10 @@ export async function user(page, name) {
       await call('PUT', `${here}/role`, wanted);
       done('The role is changed.');
     });
-  const grant = () => form_dialog(`Add a grant for ${name}`, `It applies at once, also to connected clients. ${lost_subscriptions}`, {
+  const grant = () => form_dialog(`Add a grant for ${name}`, 'It applies at once, also to connected clients.', {
     filter: field('Topic filter', {required: true, placeholder: 'rooms/7/#'}), effect: choice('Effect', ['allow', 'deny']),
     action: choice('Action', Object.entries(actions)),
-  }, 'Add', async ({filter, effect, action}) => done(await add_grant(name, {filter, [effect]: action}, rules)));
+  }, 'Add', async ({filter, effect, action}) => done(await add_grant(name, {filter, [effect]: action})));
   const remove = async () => {
     if (!await sure(`Remove the user ${name}, with its password and permissions? Its clients cannot log in any more. Its sessions, queued messages and open commands remain until you purge it, or another user gets that name with another password or a token.`, 'Remove')) return;
     await call('DELETE', here).then(() => { location.hash = '#/access'; }, (e) => done(failure(e)));
@@ -176,8 +163,7 @@ export async function user(page, name) {
         button('Reset password', reset), ban_button('Ban user', 'userName', name, done), button('Remove this user', remove),
         button('Purge this user', purge)));
     const role = u.topics?.length || u.signMode ? [] : roles.find((r) => r.name === (u.role || 'default'))?.topics;
-    rules = Object.entries({role, own: u.topics?.filter((t) => !is_placeholder(t)), grant: u.grants})
-      .flatMap(([source, all = []]) => all.map((t) => ({...t, source})));
-    permissions.show(rules);
+    permissions.show(Object.entries({role, own: u.topics, grant: u.grants})
+      .flatMap(([source, all = []]) => all.map((t) => ({...t, source}))));
   });
 }

@@ -92,7 +92,7 @@ cc_proto(
     ],
 )
 
-# The schemas of the HTTP API with their comments, compressed, as the bytes of an array. The comments become the descriptions of its OpenAPI document.
+# The schemas of the HTTP API with their comments, as the bytes of an array. The comments become the descriptions of its OpenAPI document.
 genrule(
     name = "commented_gen",
     srcs = [
@@ -101,7 +101,7 @@ genrule(
         "config.proto",
     ],
     outs = ["commented.inc"],
-    cmd = "protoc -I. --include_source_info -o $@.set $(SRCS) && gzip -9n < $@.set | od -An -v -tu1 | sed 's/[0-9]\\+/&,/g' > $@ && rm $@.set",
+    cmd = "protoc -I. --include_source_info -o $@.set $(SRCS) && od -An -v -tu1 $@.set | sed 's/[0-9]\\+/&,/g' > $@ && rm $@.set",
 )
 
 cc_library(

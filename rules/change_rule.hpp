@@ -23,8 +23,6 @@ struct change_rule {
   // An inbound rule takes messages only while its node serves clients. Others do not mind.
   bool serving = true;
   int64_t time_ms = 0;  // of the change, since the epoch
-  // The messages in the spool of a removed rule expire now.
-  bool discards = false;
 };
 
 }  // namespace dunlin::rules

@@ -1,8 +1,5 @@
 #include "rules/definition.hpp"
 
-#include <algorithm>
-
-#include "base/topic_filter.hpp"
 #include "rules/condition.hpp"
 
 namespace dunlin::rules {
@@ -18,11 +15,6 @@ std::vector<std::string> remote_filters_of(const proto::Rule& r) {
   std::vector<std::string> all;
   for (const auto& filter : r.topics()) all.push_back(r.remote_prefix() + filter);
   return all;
-}
-
-bool matches_topic(const proto::Rule& r, std::string_view topic) {
-  return std::ranges::any_of(filters_of(r),
-                             [topic](const std::string& f) { return filter_matches(f, topic); });
 }
 
 std::shared_ptr<const condition> condition_of(const proto::Rule& r) {
@@ -41,8 +33,7 @@ std::optional<std::string> bridged_topic(const proto::Rule& r, std::string_view 
   if (!topic.starts_with(from)) return std::nullopt;
   const std::string& to = inbound ? r.local_prefix() : r.remote_prefix();
   std::string other = std::string(to).append(topic.substr(from.size()));
-  if (other.empty() || other.size() > UINT16_MAX ||
-      (inbound && other.front() == '$' && !matches_topic(r, other)))
+  if (other.empty() || other.size() > UINT16_MAX || (inbound && other.front() == '$'))
     return std::nullopt;
   return other;
 }

@@ -23,9 +23,6 @@ std::vector<std::string> filters_of(const proto::Rule& r);
 // The same on the remote broker of a bridge.
 std::vector<std::string> remote_filters_of(const proto::Rule& r);
 
-// Whether one of filters_of() matches.
-bool matches_topic(const proto::Rule& r, std::string_view topic);
-
 // Of a rule that has passed the configuration check. Null: it has none.
 std::shared_ptr<const condition> condition_of(const proto::Rule& r);
 
@@ -33,7 +30,7 @@ std::shared_ptr<const condition> condition_of(const proto::Rule& r);
 std::string_view without_share(std::string_view filter);
 
 // The topic on the other side of the rule's bridge. Nothing if it is not below the prefix, or if
-// the result would be empty, too long or a local $ topic that no filter names.
+// the result would be empty, too long or a topic of this broker itself ($...).
 std::optional<std::string> bridged_topic(const proto::Rule& r, std::string_view topic);
 
 // Whether one of filters_of() selects the receipts of commands, and no published messages.

@@ -7,7 +7,6 @@
 #include "base/control_characters.hpp"
 #include "base/crypto.hpp"
 #include "base/utf8.hpp"
-#include "rules/definition.hpp"
 #include "rules/json_text.hpp"
 #include "rules/trace_context.hpp"
 
@@ -209,15 +208,6 @@ std::variant<inbound_message, unmappable> from_queue(queue_message m, std::strin
   out.id = std::move(m.message_id);
   out.payload = std::move(m.body);
   return out;
-}
-
-std::variant<inbound_message, unmappable> from_queue(queue_message m, const proto::Rule& r,
-                                                     int64_t now_ms) {
-  if (r.has_queue() && !r.topics().empty())  // a bridge has subscribed to its topics
-    if (const std::string topic = topic_from_queue(m, {});
-        !is_topic_name(topic) || !matches_topic(r, topic))
-      return unmappable{"the property topic is not one of the rule's topics: \"" + topic + '"'};
-  return from_queue(std::move(m), r.topic(), now_ms);
 }
 
 }  // namespace dunlin::rules

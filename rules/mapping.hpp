@@ -38,10 +38,6 @@
 #include "rules/queue/message_queue.hpp"
 #include "rules/record.hpp"
 
-namespace dunlin::proto {
-class Rule;
-}
-
 namespace dunlin::rules {
 
 inline constexpr std::string_view outbound_tag = "MQTT_COMMON";
@@ -79,12 +75,9 @@ inline std::string message_group_of(std::string_view client_id) {
   return std::string(client_id.empty() ? "anonymous" : client_id);
 }
 
-// What the receivers get, or why there is none. `parent` is the rule's MQTT topic. Without
-// one, the property `topic` has the whole topic.
+// What the receivers get, or why there is none. `parent` is the rule's MQTT topic. A bridge has
+// none, and gives the whole topic in the property `topic`.
 std::variant<inbound_message, unmappable> from_queue(queue_message m, std::string_view parent,
-                                                     int64_t now_ms);
-// The same, within the rule's `topics`.
-std::variant<inbound_message, unmappable> from_queue(queue_message m, const proto::Rule& r,
                                                      int64_t now_ms);
 // Only its topic, which may be invalid.
 std::string topic_from_queue(const queue_message& m, std::string_view parent);

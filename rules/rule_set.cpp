@@ -129,7 +129,6 @@ void rule_set::put_in_force(const rule_list& wanted, const backends& backend_of)
     if (auto* known = find(w.id())) {
       const bool back = std::exchange(known->removed, false);
       known->idle_at_letter.reset();
-      known->discards = false;
       const bool moved = use_backend(*known, backend_of(next));
       if (!back && !moved && MessageDifferencer::Equivalent(known->config, next)) continue;
       known->config = std::move(next);
@@ -188,26 +187,6 @@ bool rule_set::has_removed() const {
   return std::ranges::any_of(rules_, &running_rule::removed);
 }
 
-absl::Status rule_set::discard(const std::string& id) {
-  std::unique_lock lock(mutex_);
-  if (running_rule* r = find(id)) {
-    if (!r->removed) return absl::FailedPreconditionError("the rule \"" + id + "\" is not removed");
-    r->discards = true;
-    change(*r);
-  }
-  const auto left = unused_.find(id);
-  lock.unlock();  // only this thread changes unused_
-  if (options_.shared) return options_.shared->discard_abandoned(id);
-  if (left == unused_.end()) return absl::OkStatus();
-  store_->remove(id, left->second.next_sequence, left->second.next_message);
-  store_->detach(id);
-  auto state = store_->attach(id);  // tells whether the removal was written
-  if (!state.ok()) return state.status();
-  lock.lock();
-  left->second = *std::move(state);
-  return absl::OkStatus();
-}
-
 running_rule* rule_set::find(const std::string& id) {
   const auto at = std::ranges::find_if(rules_, [&](const auto& r) { return r.config.id() == id; });
   return at == rules_.end() ? nullptr : &*at;
@@ -237,7 +216,7 @@ void rule_set::start(running_rule& r, const spool_state& state) {
 }
 
 void rule_set::change(running_rule& r) {
-  const change_rule what{r.config, r.queue, r.removed, serving_, wall_clock_ms(), r.discards};
+  const change_rule what{r.config, r.queue, r.removed, serving_, wall_clock_ms()};
   caf::anon_send(actor_of_rule(r), what);
 }
 

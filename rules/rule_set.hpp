@@ -46,7 +46,6 @@ struct running_rule {
   std::optional<uint64_t> idle_at_letter = {};
   std::shared_ptr<const rules::condition> condition = {};  // of `config`; null: it has none
   std::shared_ptr<filtered_counts> filtered = {};          // null: it never had a condition
-  bool discards = false;                                   // as in change_rule
 };
 
 class rule_set {
@@ -80,9 +79,6 @@ class rule_set {
   // its own, and ends if that is null. Blocks.
   size_t end_settled(const backends& unconnected);
   bool has_removed() const;
-  // Deletes the unsent messages of a removed rule. One that still runs does so when its requests
-  // have ended. FailedPrecondition: the rule is not removed. Blocks.
-  absl::Status discard(const std::string& id);
 
   // Inbound rules take messages only while the node serves clients, so not before the first
   // serve(true): until then nobody could get them.

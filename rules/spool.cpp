@@ -39,7 +39,6 @@ class disk_spool final : public spool {
   absl::StatusOr<std::vector<std::string>> rules() const override;
   absl::StatusOr<spool_state> attach(const std::string& rule) override;
   void detach(const std::string& rule) override;
-  entries peek(const std::string& rule, size_t bytes_max) override;
   void append(const std::string& rule, spool_entry entry, bool durable, done answer) override;
   void remove(const std::string& rule, uint64_t before, uint64_t next_message) override;
   void read(const std::string& rule, uint64_t from, uint64_t to, size_t bytes_max,
@@ -277,7 +276,6 @@ bool disk_spool::impl::answer_read(write_op& op) {
   } else if (auto* d = std::get_if<detach_op>(&op)) {
     detach(d->rule);
   } else if (auto* r = std::get_if<read_op>(&op)) {
-    if (const rule_log* log = log_of(r->rule)) r->from = std::max(r->from, log->low);
     r->answer(read_and_repair([&] { return read(r->rule, r->from, r->to, r->bytes_max); }));
   } else {
     return false;
@@ -403,9 +401,13 @@ void disk_spool::impl::erase(remove_op& op, rocksdb::WriteBatch& batch) {
 // Whole files of removed entries go at once, without a compaction. The rest of a backlog goes when
 // its deletions are in a table.
 void disk_spool::impl::reclaim(rule_log& log) {
-  if (log.low >= log.next &&
-      db.is_worth_a_flush(log.bytes_total - std::exchange(log.empty_at, log.bytes_total)))
-    db.flush_soon();
+  constexpr uint64_t backlog_bytes_min = 16 << 20;
+  constexpr std::chrono::seconds flush_interval{10};  // steady traffic drains it all the time
+  if (log.low >= log.next && clock::now() >= log.flush_at &&
+      log.bytes_total >= std::exchange(log.empty_at, log.bytes_total) + backlog_bytes_min) {
+    log.flush_at = clock::now() + flush_interval;
+    db.begin_flush();
+  }
   if (log.low - log.reclaimed < reclaim_entries) return;
   auto first = spool_key(log.rule, log.reclaimed), last = spool_key(log.rule, log.low);
   rocksdb::Slice begin{first}, end{last};
@@ -427,15 +429,6 @@ void disk_spool::read(const std::string& rule, uint64_t from, uint64_t to, size_
       answer(std::move(found));
     }
   });
-}
-
-// Only the writer knows where the backlog begins.
-spool::entries disk_spool::peek(const std::string& rule, size_t bytes_max) {
-  if (impl_->log_of(rule) == nullptr) return std::vector<spool_entry>();
-  const auto answer = std::make_shared<std::promise<entries>>();
-  threads_->writer->push(read_op{rule, 0, UINT64_MAX, bytes_max,
-                                 [answer](entries e) { answer->set_value(std::move(e)); }});
-  return answer->get_future().get();
 }
 
 spool::entries disk_spool::impl::read(const std::string& rule, uint64_t from, uint64_t to,

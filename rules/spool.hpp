@@ -125,11 +125,6 @@ class spool {
   // By rule: the totals of what other processes have left in a shared spool for rules that this
   // node does not have.
   virtual std::map<std::string, spool_state> abandoned() const { return {}; }
-  // Deletes those messages of the rule; may block.
-  virtual absl::Status discard_abandoned(const std::string& /*rule*/) { return absl::OkStatus(); }
-  // For operators: the oldest entries of the rule, up to bytes_max but at least one. In a shared
-  // spool they are of all nodes. May block.
-  virtual entries peek(const std::string& rule, size_t bytes_max) = 0;
   // Whether the spools of all rules and nodes have used up their part of a shared database. A rule
   // with a backlog then appends nothing.
   virtual bool is_short_of_space() const { return false; }

@@ -21,6 +21,7 @@ struct rule_log {
   uint64_t reclaimed = 0;    // ... and their files looked for, up to here
   uint64_t next = 0;         // behind the last entry
   uint64_t empty_at = 0;     // bytes_total when it was last empty
+  std::chrono::steady_clock::time_point flush_at = {};  // the earliest next one for this log
   std::unique_ptr<dead_letters> dead;
   // The sources of this start. They are written with the first entry, so a full disk can start.
   std::vector<property> unwritten_meta;
@@ -60,7 +61,7 @@ struct attach_op {
 struct detach_op {
   std::string rule;
 };
-// A read that has found damaged files, which the writer repairs, or an operator's read.
+// A read that has found damaged files. The writer repairs them and reads again.
 struct read_op {
   std::string rule;
   uint64_t from, to;

@@ -42,7 +42,6 @@ struct rule_status {
   std::string condition = {};
   // Messages that the condition has kept out, by reason.
   uint64_t no_match = 0, not_json = 0, too_large = 0;
-  bool removed = false;  // also while its state tells that its backend fails
 };
 
 }  // namespace dunlin::rules

@@ -28,7 +28,6 @@ namespace dunlin::storage {
 namespace {
 
 constexpr std::chrono::milliseconds recover_interval{500};
-constexpr std::chrono::seconds flush_interval{10};
 constexpr const char* needs_newer_version =
     "a newer version has written it. Nothing was changed: use that version again";
 constexpr const char* not_repaired =
@@ -181,7 +180,6 @@ absl::Status database::open() {
     return absl::UnavailableError(options_.name + " " + options_.path + ": cannot be created: " +
                                   fault.message() + " (check node.data_dir and its permissions)");
   }
-  flush_bytes_min_ = share_of_volume(options_.path, 256, 16 << 20);
   auto s = open_files();
   if (is_damage(s)) {
     if (auto repaired = repair_files(s.ToString()); !repaired.ok()) return repaired;
@@ -324,13 +322,7 @@ database::clock::time_point database::sync_when_due() {
     if (auto s = synced([this] { return sync_log(); }); !s.ok())
       fault_ = error("cannot be synced", s);
   }
-  if (!fault_.ok()) return clock::time_point::max();
-  if (wants_flush_ && clock::now() >= flush_at_) {
-    wants_flush_ = false;
-    flush_at_ = clock::now() + flush_interval;
-    begin_flush();
-  }
-  return wants_flush_ ? std::min(sync_at_, flush_at_) : sync_at_;
+  return fault_.ok() ? sync_at_ : clock::time_point::max();
 }
 
 absl::Status database::recover(const std::function<absl::Status()>& reload) {

@@ -101,13 +101,11 @@ class database {
   // reserve is for deletions, and for the next start. Cheap enough for every write.
   bool has_room();
 
-  // Deleted records keep their space until the deletions are in a table, which RocksDB compacts.
-  // flush_soon() has sync_when_due() begin that within 10 s.
-  bool is_worth_a_flush(uint64_t deleted_bytes) const { return deleted_bytes >= flush_bytes_min_; }
-  void flush_soon() { wants_flush_ = true; }
+  // Has RocksDB write its buffers to tables in the background, so that deletions free space.
+  void begin_flush();
 
   // With store.sync: interval, syncs what write() has left unsynced for an interval. Returns when
-  // the caller has to call again; clock::time_point::max() when no sync or flush is pending.
+  // the caller has to call again; clock::time_point::max() when everything is synced.
   clock::time_point sync_when_due();
 
   // Words the error of a read, as error() does. Damaged files become the database's fault.
@@ -137,7 +135,6 @@ class database {
   database_files files() const;
   rocksdb::Status open_files();
   rocksdb::Status sync_log();
-  void begin_flush();
   void open_for_reading();
   absl::Status repair_files(std::string_view reason);
 
@@ -154,9 +151,7 @@ class database {
   uint64_t written_bytes_ = 0, room_known_for_bytes_ = 0;  // since has_room() asked the disk
   clock::time_point room_known_until_;
   bool for_reading_ = false;  // it is open, and takes no writes
-  bool wants_flush_ = false;
-  uint64_t flush_bytes_min_ = 0;
-  clock::time_point retry_at_, flush_at_;  // the earliest times
+  clock::time_point retry_at_;
   clock::time_point sync_at_ = clock::time_point::max();
 };
 

@@ -1,12 +1,9 @@
 #include "storage/volume.hpp"
 
 #include <absl/strings/str_cat.h>
-#include <fcntl.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <filesystem>
-#include <utility>
 
 namespace dunlin::storage {
 
@@ -14,16 +11,6 @@ uint64_t share_of_volume(const std::string& path, uint64_t divisor, uint64_t byt
   std::error_code fault;
   const uint64_t capacity = std::filesystem::space(path, fault).capacity;
   return fault || capacity == 0 ? bytes_max : std::min(bytes_max, capacity / divisor);
-}
-
-void ballast::hold(const std::string& folder, uint64_t bytes) {
-  if (file_ >= 0) return;
-  file_ = ::open(folder.c_str(), O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600);
-  if (file_ >= 0 && ::fallocate(file_, 0, 0, static_cast<off_t>(bytes)) != 0) release();
-}
-
-void ballast::release() {
-  if (file_ >= 0) ::close(std::exchange(file_, -1));
 }
 
 absl::Status check_volume(const std::string& path) {

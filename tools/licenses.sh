@@ -29,7 +29,6 @@ done
 mkdir -p "$to/common-licenses"
 [ -e "$to/README" ] || cat >"$to/README" <<T
 Dunlin includes these libraries, unchanged, as Debian has built them. Each one's license is in the file of its name.
-Boost's lacks Debian's lists of source files.
 Where a license refers to /usr/share/common-licenses, see common-licenses in this folder.
 To get the source code, run "apt-get source NAME=VERSION", or see https://snapshot.debian.org.
 libstdc++ and libgcc_s are not Debian's, but those of GCC $("${CC:-gcc}" -dumpfullversion) (https://gcc.gnu.org). Their license is in the file gcc.
@@ -49,6 +48,4 @@ grep -oE '^[^:,]+(:[a-z0-9]+)?' <<<"$owned" | sort -u | xargs dpkg-query --show 
 for file in /usr/share/common-licenses/*; do
   if grep -qrE "common-licenses/${file##*/}\.?([^-.[:alnum:]]|$)" "$to"; then cp -L "$file" "$to/common-licenses/"; fi
 done
-# Boost's has 2 MB, nearly all of it names of source files.
-find "$to" -maxdepth 1 -type f -size +1024k -exec sed -i '/^Files:/,/^Copyright:/{/^Copyright:/!d}' {} +
-find "$to" -maxdepth 1 -type f -size +30k ! -name '*.gz' ! -name gcc -exec gzip -9nf {} +
+find "$to" -maxdepth 1 -type f -size +30k ! -name '*.gz' ! -name gcc -exec gzip -9nf {} + # Boost's has 2 MB

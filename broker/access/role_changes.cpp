@@ -24,6 +24,14 @@ void forget_old_denials(int64_t now_ms) {
 
 }  // namespace
 
+// At the limit the oldest stays, since the others may be attempts to repair a mistake.
+void add_replaced(std::vector<role_version>& all, role_version v) {
+  constexpr size_t versions_max = 4;
+  std::erase_if(all, [&](const role_version& old) { return !old.is_recent(v.replaced_ms); });
+  if (all.size() == versions_max) all.erase(all.begin() + 1);
+  all.push_back(std::move(v));
+}
+
 void note_new_denial(new_denial d) {
   constexpr size_t roles_max = 20;
   const int64_t now_ms = wall_clock_ms();

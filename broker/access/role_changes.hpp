@@ -23,6 +23,9 @@ struct role_version {
   bool is_recent(int64_t now_ms) const { return now_ms < replaced_ms + 86'400'000; }
 };
 
+// Adds a version that has just been replaced, and forgets old ones.
+void add_replaced(std::vector<role_version>& all, role_version v);
+
 struct new_denial {
   std::string role, client_id, topic;
 };

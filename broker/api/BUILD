@@ -31,7 +31,6 @@ dunlin_library(
         "//runtime",
         "//storage",
         "//third_party:absl_status",
-        "//third_party:absl_time",
         "//third_party:boost",
         "//third_party:cjose",
         "//third_party:openssl",

@@ -36,7 +36,7 @@ std::string cut(const std::string& text) {
   return clean(text.substr(0, bytes_max));
 }
 
-std::string subject_in_query_or_body(const request& r) {
+std::string subject_of(const request& r) {
   if (r.method == "DELETE") return r.query.contains("filter") ? r.query.at("filter") : "";
   if (r.path.starts_with("/api/v1/import/")) return {};  // too large to parse again
   // Refused requests are recorded too, so this body may come from anybody.
@@ -58,14 +58,6 @@ std::string subject_in_query_or_body(const request& r) {
   return {};
 }
 
-std::string subject_of(const request& r) {
-  if (r.audited && !r.audited->subject.empty()) return r.audited->subject;
-  if (std::string given = subject_in_query_or_body(r); !given.empty()) return given;
-  for (const char* name : {"value", "serial", "ca", "name", "id", "topic"})
-    if (const auto part = r.parameters.find(name); part != r.parameters.end()) return part->second;
-  return {};
-}
-
 // A serial is the time in microseconds, raised where necessary to be unique.
 void identify_entry(const std::string& node, int64_t& last_serial, AuditEntry& e) {
   constexpr size_t digits = 17;
@@ -80,8 +72,7 @@ void identify_entry(const std::string& node, int64_t& last_serial, AuditEntry& e
 
 std::string searched_text(const AuditEntry& e) {
   return clean(e.key() + ' ' + e.address() + ' ' + e.node() + ' ' + e.method() + ' ' +
-               percent_decode(e.path(), false).value_or(e.path()) + ' ' + e.subject() + ' ' +
-               e.detail());
+               percent_decode(e.path(), false).value_or(e.path()) + ' ' + e.subject());
 }
 
 bool audit_query::matches(const AuditEntry& e) const {
@@ -102,9 +93,14 @@ void audit_log::copy_to(std::function<void(const AuditEntry&)> f) {
 }
 
 void audit_log::add(const request& r, int status, int64_t now_ms) {
+  if (r.path.starts_with("/api/v1/import/") && status == 200) return;  // its handler records it
+  if (audit_kind_of(r)) add(r, status, now_ms, subject_of(r));
+}
+
+void audit_log::add(const request& r, int status, int64_t now_ms, const std::string& about) {
   const auto kind = audit_kind_of(r);
   if (!kind) return;
-  const std::string subject = cut(subject_of(r)), path = cut(r.path);
+  const std::string subject = cut(about), path = cut(r.path);
   if (*kind == audit_change)
     log::info("changed_by_api", {{"key", r.by.key},
                                  {"address", r.by.address},
@@ -119,7 +115,6 @@ void audit_log::add(const request& r, int status, int64_t now_ms) {
   e.set_method(clean(r.method));
   e.set_path(path);
   e.set_subject(subject);
-  if (r.audited) e.set_detail(cut(r.audited->detail));
   e.set_status(static_cast<uint32_t>(status));
   e.set_kind(audit_kinds[*kind]);
   const std::lock_guard lock(mutex_);

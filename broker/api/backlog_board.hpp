@@ -22,8 +22,7 @@ class backlog_board {
   static constexpr uint64_t every_ms = 2000;
 
   // Replaces the sessions and groups.
-  void update(const std::vector<operate::receiver_backlog>& all, uint64_t now_ms,
-              operate::queues_at_risk others = {});
+  void update(const std::vector<operate::receiver_backlog>& all, uint64_t now_ms);
   // Replaces the topics of the embedded queue.
   void update_queues(const std::vector<operate::receiver_backlog>& all);
   // Those with a warning first, and otherwise the longest.
@@ -33,18 +32,12 @@ class backlog_board {
   struct past_room {
     uint64_t at_ms = 0;
     core::room_left room;
-    core::amount length;
-  };
-  struct trend {
-    std::deque<past_room> past;  // of the last minute
-    bool is_filling = true;      // false: it had room when it last grew
   };
   using receiver = std::pair<operate::receiver_backlog::kind, std::string>;
 
   mutable std::mutex mutex_;
   std::vector<Backlog> receivers_, queues_;
-  operate::queues_at_risk of_receivers_, of_queues_;  // without a warning of their own
-  std::map<receiver, trend> trends_;
+  std::map<receiver, std::deque<past_room>> rooms_;  // of the last minute
 };
 
 // The Prometheus text.

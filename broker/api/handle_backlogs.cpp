@@ -12,11 +12,6 @@ std::optional<uint64_t> expires_in_s(const rules::topic_status& t) {
   return t.retention_s - std::min(t.retention_s, t.unread_age_s);
 }
 
-std::optional<core::room_left> room_of_expired_group(const rules::topic_status& t) {
-  if (t.expired_group.empty()) return std::nullopt;
-  return core::room_left{.in_capacity = {t.room_messages, t.room_bytes}};
-}
-
 std::vector<operate::receiver_backlog> unread_of(const std::vector<rules::topic_status>& topics) {
   std::vector<operate::receiver_backlog> all;
   for (const rules::topic_status& t : topics)
@@ -24,12 +19,10 @@ std::vector<operate::receiver_backlog> unread_of(const std::vector<rules::topic_
       all.push_back({.of = operate::receiver_backlog::kind::queue,
                      .name = t.name,
                      .length = {t.unread, t.bytes / t.messages * t.unread},
-                     .room = room_of_expired_group(t),
                      .oldest_age_s = t.unread_age_s,
                      .expires_in_s = expires_in_s(t),
                      .lifetime_s = t.retention_s,
-                     .dropped = t.expired,
-                     .expired_group = t.expired_group});
+                     .dropped = t.expired});
   return all;
 }
 
@@ -37,7 +30,7 @@ task<> measure_receiver_backlogs(provider& p) {
   const uint64_t now_ms = p.monotonic_ms();
   auto measurement = p.database ? p.database->backlogs() : p.topics->backlogs();
   const auto all = co_await attempt(std::move(measurement));
-  if (all) p.backlogs.update(all->listed, now_ms, all->others);
+  if (all) p.backlogs.update(*all, now_ms);
 }
 
 task<> measure_queue_backlogs(provider& p) {
@@ -55,17 +48,14 @@ task<> keep_measuring(provider& p, task<> (*measure)(provider&)) {
   }
 }
 
-task<Backlogs> list_backlogs(provider& p, request) {
-  Backlogs all = p.backlogs.show();
-  all.set_only_this_node(p.cluster && !p.database);
-  co_return all;
-}
+task<Backlogs> list_backlogs(provider& p, request) { co_return p.backlogs.show(); }
 
 }  // namespace
 
 task<> watch_backlogs(provider& p) {
   std::vector<task<>> loops;
-  loops.push_back(keep_measuring(p, measure_receiver_backlogs));
+  if (p.configuration()->values.store().sessions() != proto::Store::MEMORY)
+    loops.push_back(keep_measuring(p, measure_receiver_backlogs));
   if (p.queue) loops.push_back(keep_measuring(p, measure_queue_backlogs));
   return when_all(std::move(loops));
 }
@@ -73,9 +63,8 @@ task<> watch_backlogs(provider& p) {
 void add_backlogs(router& r, provider& p) {
   r.add("GET", "/api/v1/backlogs", right::read, with(p, list_backlogs))
       .describe(
-          "The ten longest backlogs of the node, or with PostgreSQL of the cluster, the unread "
-          "messages that the embedded queue will soon delete, and the sum of other queues at "
-          "risk.");
+          "The ten longest backlogs of the node, or with PostgreSQL of the cluster, and the unread "
+          "messages that the embedded queue will soon delete.");
 }
 
 }  // namespace dunlin::api

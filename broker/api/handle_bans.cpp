@@ -1,6 +1,4 @@
 // Bans: who may not connect.
-#include <absl/time/time.h>
-
 #include <algorithm>
 #include <cmath>
 
@@ -119,10 +117,6 @@ task<Ban> add_ban(provider& p, request r, Ban in) {
   if (b.by.empty()) b.by = r.by.key;
   const auto normal = guard::ban_list::normal_value(b.kind, b.value);
   if (normal) b.value = *normal;
-  const std::string duration =
-      b.until_ms == 0 ? "permanent"
-                      : "for " + absl::FormatDuration(absl::Milliseconds(b.until_ms - b.since_ms));
-  r.note_for_audit({b.value, b.reason.empty() ? duration : duration + ": " + b.reason});
   const auto stored = co_await callback<absl::Status>([&](auto& done) { p.bans->add(b, done); });
   if (!stored.ok()) co_return from_status(stored);
   Ban out;

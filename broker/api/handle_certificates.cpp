@@ -149,7 +149,6 @@ result<Authority> admit_authority(const request& r, const catalog::store& items)
     ca->set_suspended(before->suspended());
     ca->set_suspended_by_product_key(before->suspended_by_product_key());
     ca->set_product_key(before->product_key());
-    if (r.is_true("keepName")) ca->set_name(before->name());
   } else if (all.size() >= certificate_registry().limits().authorities_max()) {
     return error_response(507, "access.certificates.authorities_max is reached",
                           "delete a CA, or raise the limit");
@@ -183,7 +182,6 @@ task<Authority> set_suspended(provider& p, request r) {
     ca->set_suspended_by_product_key(suspended && by_product_key(r));
     return catalog_change{.items = {catalog::to_item(*ca)}};
   });
-  r.note_for_audit({ca->name()});
   co_return ca;
 }
 
@@ -297,7 +295,6 @@ task<catalog::Certificate> set_locked(provider& p, request r) {
     found->set_locked(locked);
     return catalog_change{.items = {std::move(item)}};
   });
-  r.note_for_audit({found->name()});
   co_return found;
 }
 
@@ -313,8 +310,7 @@ void add_certificates(router& to, provider& p) {
       .describe("The registered CAs.");
   r.add("POST", "/api/v1/authorities", right::administer, with(p, register_authority))
       .describe("Registers a CA, or its renewed certificate.", {201})
-      .unparsed_body<catalog::Authority>("name, certificate and verification")
-      .query({param::boolean("keepName").about("A CA that is registered already keeps its name.")});
+      .unparsed_body<catalog::Authority>("name, certificate and verification");
   r.add("GET", "/api/v1/authorities/{ca}", right::administer, with(p, show_authority))
       .describe("One CA, by its ID or serial number.");
   r.add("DELETE", "/api/v1/authorities/{ca}", right::administer, with(p, delete_authority))

@@ -221,8 +221,7 @@ task<response> search_command_store(provider& p, command::search_query wanted, b
 
 task<response> search_commands(provider& p, request q) {
   command::search_query wanted{.range = {.id = q.text("commandId"), .open = q.boolean("open")},
-                               .most = q.number("max"),
-                               .newest = q.is_true("newest")};
+                               .most = q.number("max")};
   if (!q.text("state").empty())
     wanted.state = static_cast<command::Record::State>(q.number("state"));
   if (!absl::WebSafeBase64Unescape(q.text("from"), &wanted.range.after))
@@ -241,9 +240,6 @@ void add_commands(router& to, provider& p) {
   r.add("GET", "/api/v1/commands", right::track, with(p, search_commands))
       .describe<CommandList>("The commands of all clients, grouped by client.")
       .query({state, param::text("commandId").about("Only commands with this ID."),
-              param::boolean("newest").about(
-                  "Each page has only the newest commands of the part that it has searched, so "
-                  "the newest of all are among those of all pages."),
               param::boolean("open").about("Only open commands, or with false only final ones."),
               param::page_size(), param::cursor()});
   r.add("GET", "/api/v1/clients/{id}/commands", right::track, with(p, list_commands))

@@ -110,7 +110,7 @@ task<catalog::ImportResult> import_devices(provider& p, request r) {
     co_await change_catalog(p, merge);
   else if (const auto tried = merge(*items); !tried)
     co_return tried.error();
-  r.note_for_audit({subject});
+  p.changes.add(r, 200, p.now_ms(), subject);
   co_return report;
 }
 

@@ -45,14 +45,13 @@ std::optional<std::string> read_content(const Request& in, operate::publication&
   return {};
 }
 
-constexpr const char* reserved_topics =
-    "topics that begin with $SYS, $share, $delayed or $withheld are reserved for the node";
+constexpr const char* reserved_topics = "topics that begin with $ are reserved for the node";
 
 std::optional<std::string> read(const Publish& in, operate::publication& out) {
   if (auto wrong = read_content(in, out)) return wrong;
   if (!mqtt::valid_topic_name(in.topic())) return "\"topic\" is not a valid topic name";
   if (mqtt::find_control_character(in.topic())) return "\"topic\" has a control character";
-  if (mqtt::has_reserved_level(in.topic())) return reserved_topics;
+  if (in.topic().starts_with('$')) return reserved_topics;
   out.topic = in.topic();
   return {};
 }
@@ -66,7 +65,7 @@ std::optional<std::string> read(const PublishBatch& in, operate::publication& ou
     const auto place = [at = seen.size()] { return "topics[" + std::to_string(at) + ']'; };
     if (!mqtt::valid_topic_name(topic)) return place() + " is not a valid topic name";
     if (mqtt::find_control_character(topic)) return place() + " has a control character";
-    if (mqtt::has_reserved_level(topic)) return place() + ": " + reserved_topics;
+    if (topic.starts_with('$')) return place() + ": " + reserved_topics;
     if (!seen.insert(topic).second) return place() + " repeats an earlier topic";
   }
   return read_content(in, out);

@@ -46,10 +46,7 @@ Node describe_node(const provider& p) {
   n.set_messages_in(rates.received);
   n.set_messages_out(rates.sent);
   if (p.load) fill(p.load->facts(), *n.mutable_overload());
-  if (p.database) {
-    *n.mutable_database() = p.database->status();
-    p.database->describe_space(n);
-  }
+  if (p.database) *n.mutable_database() = p.database->status();
   const auto reasons = p.not_ready();
   n.set_state(reasons.empty() ? "ready" : "not ready");
   for (const std::string& r : reasons) n.add_reasons(clean(r));

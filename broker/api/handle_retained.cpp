@@ -18,14 +18,12 @@ bool is_plain_filter(std::string_view s) {
 
 retained_query read_retained_query(const request& r) {
   const std::string& filter = r.text("filter");
-  // Without a filter, the key of a backend is checked against #.
-  const bool is_confined = filter.empty() && r.by.is == role::backend;
-  return {.filter = is_confined ? "#" : filter, .from = r.text("from"), .most = r.number("max")};
+  return {.filter = filter.empty() ? "#" : filter, .from = r.text("from"), .most = r.number("max")};
 }
 
 task<RetainedMessages> list_retained(provider& p, request r) {
   const retained_query what = read_retained_query(r);
-  if (!what.filter.empty() && !is_plain_filter(what.filter))
+  if (!is_plain_filter(what.filter))
     co_return error_response(400, std::string("filter ") + not_a_filter);
   co_return co_await p.topics->retained(what);
 }
@@ -53,8 +51,7 @@ task<RetainedMessage> show_retained_message(provider& p, request r) {
 void add_retained(router& r, provider& p) {
   r.add("GET", "/api/v1/retained", right::read, with(p, list_retained))
       .describe("Retained messages.")
-      .query({param::text("filter").about(
-                  "A topic filter. Without one: all topics except the node's own under $SYS."),
+      .query({param::text("filter").about("A topic filter that selects the messages."),
               param::page_size(), param::cursor()})
       .reads_retained("filter");
   // Payloads need the same right as a trace.

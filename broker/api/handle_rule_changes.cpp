@@ -1,18 +1,14 @@
 // Makes, changes, pauses and removes rules. They are items of the catalog, so they stay after a
 // restart and every node runs them (broker/node/backends/catalog_rules.hpp).
-#include <algorithm>
 #include <functional>
 #include <optional>
 
 #include "base/stable_hash.hpp"
 #include "broker/api/catalog_provider.hpp"
-#include "broker/api/describe.hpp"
-#include "broker/api/node_features.hpp"
 #include "broker/api/routes.hpp"
 #include "broker/api/rule_provider.hpp"
 #include "broker/config/rule_json.hpp"
 #include "proto/api.pb.h"
-#include "rules/definition.hpp"
 
 namespace dunlin::api {
 namespace {
@@ -23,7 +19,6 @@ struct known_rule {
   std::optional<proto::Rule> configured = {};
   std::string place = {};   // of the configured one: "dunlin.yaml:5:10"
   std::string stored = {};  // in the catalog, as JSON; empty: none
-  std::string former_destination = {};  // of a removed one; empty: unknown
 };
 
 known_rule find_configured_rule(const provider& p, const request& r) {
@@ -38,34 +33,10 @@ known_rule find_configured_rule(const provider& p, const request& r) {
 }
 
 std::optional<failure> read_stored_rule(const catalog::store& items, known_rule& into) {
-  const auto found = items.find_with_removed("rule/" + into.id);
+  const auto found = items.find("rule/" + into.id);
   if (!found.ok()) return disk_fault(found.status());
   into.stored = found->value_or(catalog::Item()).rule();
-  into.former_destination = found->value_or(catalog::Item()).destination();
   return std::nullopt;
-}
-
-// Of a definition or of a status.
-template <class AnyRule>
-std::string destination_of(const AnyRule& r) {
-  return r.connector() + ' ' + r.queue() + ' ' + r.remote_prefix();
-}
-
-// A rule sends what it finds in the spool of its ID, which may have been meant for another place.
-std::optional<failure> check_leftovers(const std::optional<Rule>& former, const known_rule& known,
-                                       const proto::Rule& wanted) {
-  if (!known.stored.empty() || !former || former->lag() == 0 || former->type() == "inbound")
-    return {};
-  if (destination_of(wanted) ==
-      (former->type().empty() ? known.former_destination : destination_of(*former)))
-    return {};
-  return error_response(
-      409,
-      "a removed rule \"" + known.id + "\" has left messages (" +
-          std::to_string(static_cast<uint64_t>(former->lag())) +
-          "), which may be meant for another destination",
-      "choose another ID, delete them with `dunlin rules discard`, or let this rule send them "
-      "with ?adopt=true (--adopt)");
 }
 
 std::string tag_of_rule(const std::string& json) {
@@ -112,34 +83,14 @@ task<std::string> change_rule(provider& p, known_rule known, rule_editor edit) {
     json = *std::move(edited);
     catalog::Item item;
     item.set_key("rule/" + known.id);
-    if (!json.empty())
-      item.set_rule(json);
-    else if (const auto removed = configuration::read_rule(known.stored); removed.ok())
-      item.set_destination(destination_of(*removed));
+    if (!json.empty()) item.set_rule(json);
     return catalog_change{{std::move(item)}};
   });
   co_await p.rules->await_in_force();
   co_return json;
 }
 
-// A node of 0.9 would leave such a rule out, and acknowledge its messages without it.
-feature_list features_of_rule(const std::string& json) {
-  const proto::Rule r = configuration::read_rule(json).value_or(proto::Rule());
-  const auto is_new = [&r](const std::string& filter) {
-    return (filter.starts_with('$') && !filter.starts_with("$SYS/")) ||
-           (r.type() == proto::Rule::INBOUND && r.has_queue() && !r.topics().empty());
-  };
-  if (std::ranges::none_of(rules::filters_of(r), is_new)) return {};
-  return {{"rule_topics", "run a rule with these topics", "upgrade it", "is too old"}};
-}
-
 task<response> put_rule(provider& p, request r) {
-  co_await require_of_all_nodes(p, features_of_rule(r.body));
-  const std::string id = r.parameters.at("id");
-  const bool is_new = std::ranges::none_of(p.rules->in_force(),
-                                           [&](const proto::Rule& one) { return one.id() == id; });
-  std::optional<Rule> former;
-  if (is_new && !r.is_true("adopt")) former = co_await describe_rule_of_cluster(p, id);
   const auto edit = [&](const known_rule& known) -> result<std::string> {
     if (known.configured) return not_of_the_api(known);
     if (const auto conflict = check_rule_unchanged(r, known)) return *conflict;
@@ -150,7 +101,6 @@ task<response> put_rule(provider& p, request r) {
                             "leave it out");
     rule->set_id(known.id);
     if (const auto s = p.rules->check(*rule); !s.ok()) return wrong_rule(s);
-    if (const auto refusal = check_leftovers(former, known, *rule)) return *refusal;
     return configuration::to_json(*rule);
   };
   co_return show_rule_json(co_await change_rule(p, find_configured_rule(p, r), edit));
@@ -202,9 +152,7 @@ void add_rule_changes(router& r, provider& p) {
       .describe<proto::Rule>(
           "Creates or replaces a rule. With the definition's ETag in If-Match, or with "
           "If-None-Match: *, a conflict gets 412.")
-      .unparsed_body<proto::Rule>("type, and the fields that this type needs")
-      .query({param::boolean("adopt").about(
-          "Sends the messages that a removed rule with this ID had for another destination.")});
+      .unparsed_body<proto::Rule>("type, and the fields that this type needs");
   r.add("DELETE", "/api/v1/rules/{id}", right::administer, with(p, remove_rule))
       .describe("Removes a rule.");
   r.add("POST", "/api/v1/rules/{id}/pause", right::administer, with(p, set_paused<true>))

@@ -23,11 +23,12 @@ bool takes(const proto::Rule& r, const RuleTrial& in) {
   const auto matches = [&](const std::string& filter) {
     return mqtt::matches(rules::without_share(filter), in.topic());
   };
-  if (r.type() == proto::Rule::INBOUND && !r.has_queue())  // of a bridge
+  if (r.type() == proto::Rule::INBOUND && !r.topics().empty())  // of a bridge
     return !in.topic().empty() && std::ranges::any_of(rules::remote_filters_of(r), matches);
   if (r.type() == proto::Rule::INBOUND) return r.queue() == in.queue();
   if (mqtt::matches("+/p2p/+/#", in.topic())) return false;  // it is for one client alone
-  return r.type() == proto::Rule::OUTBOUND && rules::matches_topic(r, in.topic());
+  return r.type() == proto::Rule::OUTBOUND && !in.topic().empty() &&
+         std::ranges::any_of(rules::filters_of(r), matches);
 }
 
 // False: the rule's condition keeps the message out, and `out` says why.
@@ -80,7 +81,7 @@ void try_inbound(const proto::Rule& r, const RuleTrial& in, RuleEffect& out) {
   m.body = in.payload();
   m.born_ms = wall_clock_ms();
   for (const auto& [name, value] : in.properties()) m.properties.emplace_back(name, value);
-  const auto result = rules::from_queue(m, r, m.born_ms);
+  const auto result = rules::from_queue(m, r.topic(), m.born_ms);
   if (const auto* wrong = std::get_if<rules::unmappable>(&result))
     return out.set_dead_letter(clean(wrong->reason));
   const auto& mapped = std::get<rules::inbound_message>(result);

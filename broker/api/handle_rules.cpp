@@ -5,7 +5,6 @@
 #include <array>
 #include <map>
 
-#include "base/log.hpp"
 #include "broker/api/describe.hpp"
 #include "broker/api/gather.hpp"
 #include "broker/api/http/proto_json.hpp"
@@ -51,7 +50,6 @@ void fill(const rules::rule_status& from, Rule& to) {
   to.set_condition(clean(from.condition));
   to.set_filtered(static_cast<double>(from.no_match + from.not_json + from.too_large));
   to.set_unreadable(static_cast<double>(from.not_json + from.too_large));
-  to.set_removed(from.removed);
 }
 
 // An error can end with a webhook's response, which may echo the message.
@@ -96,7 +94,7 @@ namespace {
 
 // A rule that was removed has no source.
 void set_source(const provider& p, Rule& r) {
-  if (r.removed()) return;
+  if (r.state() == "draining" || r.state() == "removed") return;
   const auto file = p.configuration();
   r.set_source("api");
   for (const auto& configured : file->values.rules())
@@ -138,41 +136,35 @@ void add_figures(const Rule& r, Rule& to, bool shared_dead_letters) {
 }
 
 // Adds up the counters. A rule gets the worst state that it has on any node, and the latest error.
-// With `shared_spool` (PostgreSQL) all nodes report the same dead letters and leftovers of a rule,
-// which are counted once.
-void add_rules_of_node(const Rules& node, Rules& to, bool shared_spool) {
+// With `shared_dead_letters` (PostgreSQL) all nodes report the same list, which is counted once.
+void add_rules_of_node(const Rules& node, Rules& to, bool shared_dead_letters) {
   std::map<std::string, Rule*> known;
   for (Rule& r : *to.mutable_rules()) known[r.id()] = &r;
   for (const Rule& r : node.rules()) {
     if (const auto at = known.find(r.id()); at != known.end()) {
       // A node that has only the rule's leftovers does not know its definition.
-      if (shared_spool && r.type().empty() && r.state() == "removed") continue;
       Rule other = r;
       if (at->second->type().empty()) at->second->Swap(&other);
-      add_figures(other, *at->second, shared_spool);
+      add_figures(other, *at->second, shared_dead_letters);
     } else {
       *to.add_rules() = r;
     }
   }
 }
 
-task<Rules> collect_rules(provider& p, bool of_cluster) {
+// The rules of this node or, with cluster=true, of all nodes.
+task<Rules> list_rules(provider& p, request r) {
   const std::vector<rules::rule_status> own = co_await p.rules->statuses();
   Rules all;
   for (const auto& status : own) fill(status, *all.add_rules());
   for (Rule& rule : *all.mutable_rules()) set_source(p, rule);
-  if (of_cluster) {
+  if (r.is_true("cluster")) {
     const request list{.method = "GET", .path = "/api/v1/rules"};
     const gathered<Rules> others = co_await gather<Rules>(p, list);
     for (const auto& [node, there] : others.responses)
       add_rules_of_node(there, all, p.database != nullptr);
     for (const std::string& node : others.not_heard) all.add_not_heard(node);
   }
-  co_return all;
-}
-
-task<Rules> list_rules(provider& p, request r) {
-  Rules all = co_await collect_rules(p, r.is_true("cluster"));
   if (r.by.is == role::viewer)
     for (Rule& rule : *all.mutable_rules()) hide_message(rule);
   co_return all;
@@ -238,44 +230,7 @@ task<DeadLetters> list_dead_letters(provider& p, request r) {
   co_return out;
 }
 
-task<SpooledMessages> list_spool(provider& p, request r) {
-  const auto found = co_await p.rules->spooled(r.parameters.at("id"), r.number("max"));
-  SpooledMessages out;
-  for (const rules::dead_letter& m : found) fill(m, *out.add_messages());
-  co_return out;
-}
-
-// Responds when the messages are gone on all nodes, so that a new rule can take the ID.
-task<Done> discard_spool(provider& p, request r) {
-  const std::string id = r.parameters.at("id");
-  if (r.from_node) {
-    co_await p.rules->discard_spool(id);
-    co_return Done();
-  }
-  std::optional<Rule> rule = co_await describe_rule_of_cluster(p, id);
-  if (!rule) co_return counted(0);
-  const auto count = static_cast<size_t>(rule->lag());
-  co_await p.rules->discard_spool(id);
-  const gathered<Done> others = co_await gather<Done>(p, r);
-  if (!others.not_heard.empty())
-    co_return try_again("node " + others.not_heard.front() + " has not discarded its messages");
-  for (const deadline end(p, std::chrono::seconds(10)); rule && rule->lag() > 0;) {
-    if (end.left().count() == 0) co_return try_again("the rule is still discarding its messages");
-    co_await sleep_for(p, std::chrono::milliseconds(100));
-    rule = co_await describe_rule_of_cluster(p, id);
-  }
-  log::warn("spool_discarded", {{"rule", id}, {"messages", count}});
-  co_return counted(count);
-}
-
 }  // namespace
-
-task<std::optional<Rule>> describe_rule_of_cluster(provider& p, std::string id) {
-  const Rules all = co_await collect_rules(p, true);
-  for (const Rule& rule : all.rules())
-    if (rule.id() == id) co_return rule;
-  co_return std::nullopt;
-}
 
 void add_rules(router& r, provider& p) {
   r.add("GET", "/api/v1/rules", right::read, with(p, list_rules))
@@ -292,11 +247,6 @@ void add_rules(router& r, provider& p) {
       .query({param::page_size()});
   r.add("POST", "/api/v1/rules/{id}/skip", right::operate, with(p, skip_message))
       .describe("Makes a dead letter of the oldest message that keeps failing on this node.");
-  r.add("GET", "/api/v1/rules/{id}/spool", right::operate, with(p, list_spool))
-      .describe("The oldest messages that wait for a rule's backend, up to about 1 MiB.")
-      .query({param::page_size()});
-  r.add("DELETE", "/api/v1/rules/{id}/spool", right::operate, with(p, discard_spool))
-      .describe("Discards the waiting messages of a removed rule, on all nodes.");
   r.add("DELETE", "/api/v1/rules/{id}/dead-letters", right::operate, with(p, delete_dead_letters))
       .describe("Deletes dead letters.");
   r.add("GET", "/api/v1/rules/{id}/dead-letters", right::read, with(p, list_dead_letters))

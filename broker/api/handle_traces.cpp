@@ -56,8 +56,6 @@ task<Trace> start_trace(provider& p, request r, TraceRequest in) {
     q.milliseconds = std::max<uint64_t>(1, static_cast<uint64_t>(in.duration_s() * 1000));
   if (in.events_max() > 0) q.events_max = static_cast<uint32_t>(in.events_max());
   q.payload_bytes = in.payload_bytes();
-  q.idle_ms = uint64_t{in.idle_s()} * 1000;
-  in.clear_idle_s();  // the traces on other nodes end with this one
   const auto t = p.start_trace(std::move(q));
   if (!t.ok()) {
     const bool twice = absl::IsAlreadyExists(t.status());
@@ -101,15 +99,13 @@ task<TraceEvents> list_trace_events(provider& p, request r) {
   const uint64_t wait_ms = r.number("wait");
   const auto t = find_trace(p, r);
   if (!t) co_return not_there();
-  const uint64_t now = p.monotonic_ms();
-  if (!t->over(now)) t->expect_reader(now + wait_ms);
-  if (wait_ms > 0 && !t->over(now))
+  if (const uint64_t now = p.monotonic_ms(); wait_ms > 0 && !t->over(now))
     co_await callback<>([&](auto& done) {
       const uint64_t ticket = t->wait(after, now, done);
       if (ticket == 0) return;
       const auto end = [t, ticket] { t->wake_up(ticket); };
       p.after(std::chrono::milliseconds(std::min(wait_ms, t->ends_ms() - now)), end);
-      *r.on_hang_up = [t, end] { t->request().idle_ms > 0 ? t->end() : end(); };
+      *r.on_hang_up = end;
     });
   const bool with_payloads = t->request().payload_bytes > 0 && r.by.is != role::viewer;
   co_return page_of(*t, after, r.number("max"), p.monotonic_ms(), with_payloads);

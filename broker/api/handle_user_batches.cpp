@@ -131,7 +131,7 @@ task<catalog::ImportResult> import_users(provider& p, request r) {
       return import_batch(*p.catalog, *batch, now, has_default, report, &later);
     });
   }
-  r.note_for_audit({subject});
+  p.changes.add(r, 200, p.now_ms(), subject);
   co_return report;
 }
 

@@ -79,8 +79,8 @@ class client_provider {
 };
 
 struct retained_query {
-  std::string filter = "#";  // empty: also topics that begin with $, except the node's own
-  std::string from = {};     // the first topic of the page; empty: of all
+  std::string filter = "#";
+  std::string from = {};  // the first topic of the page; empty: of all
   size_t most = 100;
   std::optional<size_t> payload_bytes_max = {};  // of each message; none: without payloads
 };
@@ -108,7 +108,7 @@ class topic_provider {
   // Whether the disk has stored all changes so far; true without one. It may take any time.
   virtual task<bool> await_disk() = 0;
   // The candidates for provider::backlogs, on the disk. It may take any time.
-  virtual task<operate::backlog_survey> backlogs() = 0;
+  virtual task<std::vector<operate::receiver_backlog>> backlogs() = 0;
 };
 
 // The other nodes: broker/node/providers/cluster_access.hpp.
@@ -134,7 +134,6 @@ class database_provider {
  public:
   virtual ~database_provider() = default;
   virtual Database status() const = 0;
-  virtual void describe_space(Node&) const {}  // sets store_bytes and store_bytes_max
   virtual task<std::optional<operate::stored_client>> find_client(std::string id) = 0;
   // Also finds a shared subscription, by "$share/name/filter".
   virtual task<std::optional<operate::stored_client>> find_receiver(std::string name) = 0;
@@ -151,7 +150,7 @@ class database_provider {
   virtual task<Shares> shares(share_query what) = 0;
   virtual bool has_share_queues() const = 0;
   virtual void release_queue(const Share& share) = 0;
-  virtual task<operate::backlog_survey> backlogs() = 0;
+  virtual task<std::vector<operate::receiver_backlog>> backlogs() = 0;
 };
 failure database_error(const absl::Status& s);  // 503
 

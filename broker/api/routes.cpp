@@ -39,7 +39,6 @@ Index make_index(const std::vector<route>& all, const provider& p, const identit
   if (p.queue) index.add_features("embedded_queue");
   index.add_features("rule_when_blocked");
   index.add_features("rule_conditions");
-  index.add_features("rule_topics");
   index.add_features("device_roles");  // without it, a node of 0.9 refuses to store such a role
   if (p.catalog->has_external_grants()) index.add_features(external_grants_feature.name);
 

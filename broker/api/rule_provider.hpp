@@ -34,10 +34,6 @@ class rule_provider {
   virtual task<size_t> delete_dead_letters(std::string rule) = 0;
   // Makes a dead letter of the oldest message that keeps failing, and gives how many: 0 or 1.
   virtual task<size_t> skip_message(std::string rule) = 0;
-  // The oldest messages in the rule's spool, without a reason.
-  virtual task<std::vector<rules::dead_letter>> spooled(std::string rule, size_t most) = 0;
-  // Begins to delete this node's unsent messages of a removed rule. 409: it is not removed.
-  virtual task<> discard_spool(std::string rule) = 0;
   // Connects to the connector's server and logs in.
   virtual task<ConnectorTest> test_connector(std::string name) = 0;
 };

@@ -34,13 +34,6 @@ void look_at(const Node& n, Troubles& to) {
     add(to, "node",
         "the disk is full or failing: the node rejects messages that it would have to store",
         "free some space on the volume of node.data_dir, and see the log");
-  if (n.store_bytes_max() > 0 && n.store_bytes() >= n.store_bytes_max() * 3 / 4)
-    add(to, n.has_database() ? "database" : "node",
-        "the store is nearly full: the longest queues get no more messages",
-        n.has_database() ? "drain the spools of rules, drain or end sessions with long queues, or "
-                           "raise store.postgresql.bytes_max"
-                         : "drain or end sessions with long queues, or enlarge the volume and "
-                           "store.bytes_max");
   if (n.configuration_refused())
     add(to, "node", "the last reload was refused: the node runs with the previous configuration",
         "`dunlin check` lists the errors; fix them before the node restarts");
@@ -100,6 +93,10 @@ void look_at(const Database& d, Troubles& to) {
   if (d.bytes_max() > 0 && d.queued_bytes() >= d.bytes_max())
     add(to, "database", "the database is full: messages for persistent sessions are rejected",
         "drain or end sessions with long queues, or raise store.postgresql.bytes_max");
+  else if (d.bytes_max() > 0 && d.queued_bytes() >= d.bytes_max() * 3 / 4)
+    add(to, "database", "the database is nearly full: the longest queues get no more messages",
+        "drain the spools of rules, drain or end sessions with long queues, or raise "
+        "store.postgresql.bytes_max");
   look_at_durability(d, to);
   for (const FailedSession& s : d.failed_sessions())
     add(to, "database", "the session of " + s.name() + " has failed in the database: " + s.error(),
@@ -122,8 +119,7 @@ void look_at(const Rule& r, Troubles& to) {
   if (r.state() == "running" || r.state() == "paused" || r.state() == "standby") return;
   if (r.state() == "removed" && r.lag() == 0) return;  // it has only dead letters
   const std::string why = r.last_error().empty() ? "" : ": " + r.last_error();
-  add(to, "rule " + r.id(), "rule " + r.id() + " is " + r.state() + why,
-      r.removed() ? "the rule was removed; `dunlin rules discard` deletes its messages" : "");
+  add(to, "rule " + r.id(), "rule " + r.id() + " is " + r.state() + why, "");
 }
 
 void look_at(const Cluster& c, Troubles& to) {
@@ -251,15 +247,11 @@ void add_refusal_troubles(const std::string& rule, const std::string& cause, Tro
 void add_backlog_troubles(const Backlogs& all, Troubles& to) {
   for (const Backlog& b : all.backlogs()) {
     const std::string queue = "the queue of " + b.name();
-    const std::string remedy = b.connected() ? "make the receiver faster" : "start the receiver";
+    const std::string remedy =
+        b.connected() ? "make the receiver faster" : "start the receiver, or remove it";
     const std::string loss =
         b.blocks() ? "its publishers are refused or wait" : "it drops acknowledged messages";
-    if (b.has_expired_group())
-      add(to, "backlogs",
-          absl::StrCat("the embedded queue will delete messages of ", b.name(),
-                       " that the expired group ", b.expired_group(), " has not read"),
-          "start its consumer. If it is gone for good, use `dunlin queue remove-group`");
-    else if (b.warning() == "full")
+    if (b.warning() == "full")
       add(to, "backlogs", absl::StrCat(queue, " is full: ", loss),
           remedy + ", or give it more room");
     else if (b.warning() == "filling")
@@ -269,15 +261,9 @@ void add_backlog_troubles(const Backlogs& all, Troubles& to) {
       add(to, "backlogs", "the embedded queue will delete unread messages of " + b.name(),
           "start their consumer. If embedded_queue.retention_s is set, raise or remove it");
     else if (b.warning() == "expiring")
-      add(to, "backlogs", "the messages for " + b.name() + " will expire",
-          remedy + " before the deadline");
+      add(to, "backlogs", "the session of " + b.name() + " will expire with a long queue",
+          "connect the client before its deadline");
   }
-  if (all.queues_at_risk() > 0)
-    add(to, "backlogs",
-        absl::StrCat("short queues are filling up or will expire (queues: ",
-                     static_cast<uint64_t>(all.queues_at_risk()),
-                     ", messages: ", static_cast<uint64_t>(all.messages_at_risk()), ")"),
-        "abandoned devices cause this. Check that no backend is among the backlogs");
 }
 
 void add_recent_troubles(Troubles& to) {

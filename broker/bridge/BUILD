@@ -7,7 +7,6 @@ dunlin_library(
     visibility = ["//visibility:public"],
     deps = [
         "//base",
-        "//broker/core",
         "//broker/mqtt",
         "//broker/mqtt_client",
         "//proto:config",

@@ -7,7 +7,6 @@
 
 #include "base/wall_clock.hpp"
 #include "broker/bridge/link.hpp"
-#include "broker/core/incoming.hpp"
 #include "broker/mqtt/control_characters.hpp"
 #include "broker/mqtt/properties.hpp"
 #include "rules/connector/source.hpp"
@@ -155,7 +154,6 @@ class publisher final : public rules::io_thread {
     rules::queue_result settled = std::exchange(settled_, {});
     result.rejected = std::move(settled.rejected);
     result.expired = std::move(settled.expired);
-    result.dropped = settled.dropped;
     result.warning = std::move(settled.warning);
     if (result.what != outcome::ok)
       for (size_t i = 0; i < states_.size(); ++i)
@@ -236,11 +234,6 @@ class publisher final : public rules::io_thread {
     if (!mqtt::is_error(a->code)) {
       // It is repeated behind the refused one, so that the newest message arrives last.
       if (later_) states_[index] = state::unsent;
-      return;
-    }
-    // A full session of another Dunlin must neither stop the rule nor fill its dead letters.
-    if (f.body.contains(core::dropped_text)) {
-      ++settled_.dropped;
       return;
     }
     const std::string text = "the message was refused with " + reason_text(a->code);

@@ -1,4 +1,4 @@
-load("//tools/bazel:cc.bzl", "RARE", "dunlin_library")
+load("//tools/bazel:cc.bzl", "dunlin_library")
 
 dunlin_library(
     name = "csv",
@@ -12,7 +12,6 @@ dunlin_library(
     name = "user_file",
     srcs = ["text.cpp", "user_file.cpp"],
     hdrs = ["text.hpp", "user_file.hpp"],
-    copts = RARE,
     visibility = ["//visibility:public"],
     deps = [
         ":csv",

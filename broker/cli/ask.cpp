@@ -1,10 +1,8 @@
 #include "broker/cli/ask.hpp"
 
 #include <iostream>
-#include <thread>
 
 #include "broker/cli/json_object.hpp"
-#include "broker/config/http_keys.hpp"
 
 namespace dunlin::commands {
 
@@ -16,16 +14,12 @@ absl::StatusOr<api::http_reply> try_to_ask(const node_command& c, const std::str
   const auto is_denied = [](const auto& r) {
     return r.ok() && (r->status == 401 || r->status == 403);
   };
-  const auto try_key = [&](const std::string& key) {
+  for (const std::string& key : c.other_keys) {
+    if (!is_denied(reply)) break;
+    if (key == c.key) continue;
     auto again = api::call(c.url, method, path, body, timeout, key, c.trust);
     if (!is_denied(again)) c.key = key;
     if (!is_denied(again) || reply->status == 401) reply = std::move(again);
-  };
-  for (const std::string& key : c.other_keys)
-    if (is_denied(reply) && key != c.key) try_key(key);
-  for (int left = 5; left > 0 && is_denied(reply) && !c.renewed_key_file.empty(); --left) {
-    std::this_thread::sleep_for(std::chrono::milliseconds(500));
-    if (const auto key = configuration::read_secret(c.renewed_key_file); key.ok()) try_key(*key);
   }
   return reply;
 }

@@ -31,8 +31,6 @@ struct node_command {
   // The file may have keys that the node has not loaded yet. ask() tries these if `key` is refused,
   // and keeps the one that works.
   std::vector<std::string> other_keys = {};
-  // Of the generated key, which the node replaces within a second if it is deleted. Empty: none.
-  std::string renewed_key_file = {};
 };
 
 // The same as ask(), but prints nothing.

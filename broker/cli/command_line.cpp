@@ -173,13 +173,8 @@ absl::StatusOr<node_command> command_line::find_node(bool warn) {
     if (key_file_.empty()) to.other_keys = configuration::readable_secrets(http);
     if (!to.other_keys.empty()) key = to.other_keys.front();
     // The node may still run with an earlier configuration.
-    const std::string file = configuration::find_generated_key_file(read->values, from_.file);
-    const auto generated = configuration::read_secret(file);
-    const auto replaces_it = [](const proto::HttpKey& k) {
-      return k.role() == proto::HttpKey::ADMIN && k.name() != "generated";
-    };
-    if (url_.empty() && key_file_.empty() && std::ranges::none_of(http.keys(), replaces_it))
-      to.renewed_key_file = file;
+    const auto generated = configuration::read_secret(
+        configuration::find_generated_key_file(read->values, from_.file));
     if (generated.ok() && key_file_.empty()) to.other_keys.push_back(*generated);
     if (generated.ok() && http.keys().empty()) key = *generated;
   }

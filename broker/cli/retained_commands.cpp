@@ -9,7 +9,7 @@ namespace dunlin::commands {
 namespace {
 
 struct retained_filter {
-  std::string filter;
+  std::string filter = "#";
   uint32_t most = 1000;
 };
 
@@ -39,8 +39,7 @@ int list(const node_command& c, const retained_filter& f) {
     return ok;
   }
   if (all.messages().empty()) {
-    std::cout << "no message is retained" << (f.filter.empty() ? "" : " for ")
-              << printable(f.filter) << '\n';
+    std::cout << "no message is retained for " << printable(f.filter) << '\n';
     return ok;
   }
   std::vector<row> rows{{"topic", "QoS", "payload", "expires"}};
@@ -71,8 +70,7 @@ void add_retained_commands(command_line& c) {
   CLI::App& list_them =
       c.ask(retained, "list", "list retained messages by topic, without their payloads",
             [f](const node_command& n) { return list(n, *f); });
-  list_them.add_option("FILTER", f->filter,
-                       "a topic filter (default: all topics except the node's own under $SYS)");
+  list_them.add_option("FILTER", f->filter, "a topic filter (default #: all topics)");
   list_them.add_option("--max", f->most, "how many to list (default 1000)")
       ->check(CLI::PositiveNumber);
   const auto filter = std::make_shared<std::string>();

@@ -17,7 +17,7 @@ using google::protobuf::Struct;
 struct rule_command {
   std::string id;                 // of a rule or a connector
   std::vector<std::string> keys;  // KEY=VALUE
-  bool this_node = false, adopts = false;
+  bool this_node = false;
   // test
   std::string topic, queue, payload, client_id;
   uint32_t qos = 1;
@@ -85,8 +85,7 @@ int write_rule(const node_command& c, const rule_command& r) {
   Struct rule;
   if (!create && !understood(before, rule)) return failed;
   set_rule_keys(r.keys, rule);
-  const std::string path = rule_path(r, r.adopts ? "?adopt=true" : "");
-  return report_rule(c, ask(c, "PUT", path, api::to_request_json(rule)),
+  return report_rule(c, ask(c, "PUT", rule_path(r), api::to_request_json(rule)),
                      create ? "created" : "changed");
 }
 
@@ -101,9 +100,6 @@ int resume_rule(const node_command& c, const rule_command& r) {
 }
 int remove_rule(const node_command& c, const rule_command& r) {
   return report_rule(c, ask(c, "DELETE", rule_path(r)), "removed");
-}
-int discard_spooled_messages(const node_command& c, const rule_command& r) {
-  return report_rule(c, ask(c, "DELETE", rule_path(r, "/spool")), "discarded");
 }
 
 int skip_failing_message(const node_command& c, const rule_command& r) {
@@ -198,10 +194,9 @@ void add_rule_commands(command_line& c) {
   constexpr const char* keys_help =
       "KEY=VALUE with a key of a rule in the configuration file; repeat a key for each entry of a "
       "list; KEY= removes a key";
-  CLI::App& create = of_one("create", "create a rule on all nodes", write_rule<true>);
-  create.add_option("KEY", r->keys, keys_help)->required();
-  create.add_flag("--adopt", r->adopts,
-                  "send the messages that a removed rule with this ID had for another destination");
+  of_one("create", "create a rule on all nodes", write_rule<true>)
+      .add_option("KEY", r->keys, keys_help)
+      ->required();
   of_one("change", "change keys of a rule that was created this way or through the API",
          write_rule<false>)
       .add_option("KEY", r->keys, keys_help)
@@ -211,7 +206,6 @@ void add_rule_commands(command_line& c) {
   of_one("skip", "make a dead letter of the oldest message that keeps failing on this node",
          skip_failing_message);
   of_one("remove", "remove a rule; it still sends what is in its spool", remove_rule);
-  of_one("discard", "delete the unsent messages of a removed rule", discard_spooled_messages);
   CLI::App& test =
       add(rules, "test", "show what the rules would do with a message; sends nothing", test_rules);
   test.add_option("KEY", r->keys, "KEY=VALUE: tests this rule instead of the active ones");

@@ -63,24 +63,24 @@ void add_database(const api::Database& d, std::vector<row>& to) {
     to.push_back({"  stored", number(d.offline_sessions()) + " offline sessions, " +
                                   number(d.queued_messages()) + " queued and " +
                                   number(d.delayed_messages()) + " delayed messages"});
+  if (d.has_heartbeat_age_ms())
+    to.push_back(
+        {"  size of messages",
+         bytes(d.queued_bytes()) + (d.bytes_max() > 0 ? " of " + bytes(d.bytes_max()) : "")});
 }
 
 std::string backlog_table(const api::Backlogs& all) {
   if (all.backlogs().empty()) return "";
-  const char* scope = all.only_this_node() ? "Other nodes list their own backlogs.\n" : "";
   const auto time = [](bool is_known, double s) { return is_known ? duration(s * 1000) : "-"; };
-  std::vector<row> rows{{"backlog of", "messages", "size", "oldest", "room for", "full in",
-                         "expires in", "dropped", "receiver"}};
+  std::vector<row> rows{
+      {"backlog of", "messages", "size", "oldest", "room for", "full in", "expires in", "dropped"}};
   for (const api::Backlog& b : all.backlogs())
     rows.push_back({(b.kind() == "queue" ? "queue " : "") + printable(b.name()),
                     number(b.messages()), bytes(b.bytes()), time(b.has_oldest_s(), b.oldest_s()),
                     b.has_room_messages() ? number(b.room_messages()) : "-",
                     time(b.has_full_in_s(), b.full_in_s()),
-                    time(b.has_expires_in_s(), b.expires_in_s()), number(b.dropped()),
-                    b.kind() == "queue" ? "-"
-                    : b.connected()     ? "connected"
-                                        : "offline"});
-  return '\n' + table(rows) + scope;
+                    time(b.has_expires_in_s(), b.expires_in_s()), number(b.dropped())});
+  return '\n' + table(rows);
 }
 
 std::string hints(const node_status& s) {
@@ -129,8 +129,6 @@ std::string status_text(const node_status& s) {
        number(n.messages_in()) + " from clients, " + number(n.messages_out()) + " to clients"},
       {"retained messages", number(n.retained_messages())},
       {"memory", memory(n.overload())}};
-  if (n.store_bytes_max() > 0)
-    rows.push_back({"store", bytes(n.store_bytes()) + " of " + bytes(n.store_bytes_max())});
   if (s.forgotten > 0)
     rows.push_back({"forgotten messages",
                     number(s.forgotten) + ", unacknowledged; see limits.forget_waiting_after_ms"});

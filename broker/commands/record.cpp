@@ -64,7 +64,6 @@ std::string to_json(const Record& r, bool with_reply) {
                   r.expires_ms(), R"(,"sentMs":)", r.sent_ms(), R"(,"finishedMs":)",
                   r.finished_ms());
   add_text(json, "replacedBy", r.replaced_by());
-  if (r.has_withdrawn() && !is_final(r)) json += R"(,"withdrawn":true)";
   if (with_reply && r.has_reply()) add_reply(json, r.reply());
   return json + '}';
 }

@@ -1,7 +1,5 @@
 #include "broker/commands/search.hpp"
 
-#include <algorithm>
-
 namespace dunlin::command {
 namespace {
 
@@ -15,14 +13,7 @@ struct running_search {
   std::vector<Record> found = {};
   size_t bytes = 0;
 
-  bool is_full() const {
-    return (!query.newest && found.size() >= query.most) || bytes >= page_bytes_max;
-  }
-
-  void keep_newest() {
-    std::ranges::stable_sort(found, std::greater(), &Record::created_ms);
-    for (; found.size() > query.most; found.pop_back()) bytes -= found.back().ByteSizeLong();
-  }
+  bool is_full() const { return found.size() >= query.most || bytes >= page_bytes_max; }
 
   bool matches(const Record& r) const {
     return (!query.state || *query.state == r.state()) &&
@@ -48,9 +39,7 @@ struct running_search {
 void continue_search(service& s, const std::shared_ptr<running_search>& r) {
   s.read_slice(r->query.range, [&s, r](absl::StatusOr<slice> read) {
     if (!read.ok()) return r->done(read.status());
-    const bool is_complete = r->take(*std::move(read));
-    if (r->query.newest) r->keep_newest();
-    if (!is_complete) return continue_search(s, r);
+    if (!r->take(*std::move(read))) return continue_search(s, r);
     r->done(search_page{std::move(r->found), r->query.range.after});
   });
 }

@@ -13,7 +13,6 @@ struct search_query {
   std::optional<Record::State> state = {};
   std::string user = {};  // empty: any
   size_t most = 0;
-  bool newest = false;  // the search goes on after `most` matches, and keeps the newest
 };
 
 struct search_page {

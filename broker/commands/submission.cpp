@@ -19,7 +19,7 @@ bool is_text(std::string_view s, size_t bytes_max = UINT16_MAX) {
 bool is_topic(std::string_view s) {
   constexpr size_t receipt_prefix_bytes = 32;
   return is_text(s, UINT16_MAX - receipt_prefix_bytes) && mqtt::valid_topic_name(s) &&
-         !mqtt::has_reserved_level(s);
+         !s.starts_with('$');
 }
 
 std::optional<requirement> parse_requirement(std::string_view s) {
@@ -36,10 +36,10 @@ const char* error_in(const request& r) {
   if (r.id.empty() || !is_text(r.id, id_bytes_max))
     return "commandId must be 1 to 320 bytes of UTF-8 text";
   if (!is_text(r.key, id_bytes_max)) return "key must be 1 to 320 bytes of UTF-8 text";
-  if (!is_topic(r.topic)) return "topic is not a valid topic name, or is reserved";
+  if (!is_topic(r.topic)) return "topic is not a valid topic name, or begins with $";
   if (mqtt::find_control_character(r.topic)) return "topic has a control character";
   if (!r.response_topic.empty() && !is_topic(r.response_topic))
-    return "responseTopic is not a valid topic name, or is reserved";
+    return "responseTopic is not a valid topic name, or begins with $";
   if (r.attempts_max == 0u) return "attemptsMax must be a whole number of at least 1";
   if (r.user && (r.user->empty() || !is_text(*r.user))) return "user is not a valid user name";
   if (!is_text(r.content_type)) return "contentType is not a valid MQTT string";

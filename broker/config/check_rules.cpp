@@ -32,7 +32,7 @@ bool good_queue_name(std::string_view s) {
 
 bool good_parent_topic(std::string_view s) {
   return !s.empty() && s.size() <= 65'535 && s.find_first_of("/+#") == std::string_view::npos &&
-         !mqtt::has_reserved_level(s);
+         s.front() != '$';
 }
 
 class rule_check {
@@ -65,8 +65,8 @@ class rule_check {
     else if (r_.acknowledge() == Rule::DELIVERED)
       delivered();
     if (r_.type() != Rule::INBOUND) only_for("an inbound rule", {"unroutable"});
-    if (r_.type() == Rule::STATUS && !is_bridge() && !r_.topics().empty())
-      fault("topics", "applies only to an outbound or inbound rule", "remove it");
+    if (r_.type() != Rule::OUTBOUND && !is_bridge() && !r_.topics().empty())
+      fault("topics", "applies only to an outbound rule or a bridge", "remove it");
     if (r_.type() != Rule::STATUS && !r_.clients().empty())
       fault("clients", "applies only to a status rule", "remove it");
     if (r_.type() == Rule::OUTBOUND && r_.has_condition()) condition();
@@ -121,10 +121,10 @@ class rule_check {
       fault("topics", "a rule of a bridge needs topic filters", "write topics: [\"sensors/#\"]");
     prefix("local_prefix", r_.local_prefix());
     prefix("remote_prefix", r_.remote_prefix());
-    if (mqtt::has_reserved_level(r_.local_prefix()) &&
+    if (r_.local_prefix().starts_with('$') &&
         (r_.type() != Rule::OUTBOUND ||
          !std::ranges::all_of(rules::filters_of(r_), rules::is_receipt_filter)))
-      fault("local_prefix", "is reserved for the node", "only remote_prefix may");
+      fault("local_prefix", "must not begin with $", "only remote_prefix may");
     remote_share();
     if (r_.has_remote_client_id()) remote_client_id();
     if (r_.type() != Rule::INBOUND) return;
@@ -191,10 +191,9 @@ class rule_check {
       const std::string key = "topics." + std::to_string(i);
       if (f.size() > 65'535 || !mqtt::valid_utf8(f) || has_control_character(f) ||
           !mqtt::valid_topic_filter(f) ||
-          (mqtt::has_reserved_level(f) && r_.local_prefix().empty() &&
+          (f.starts_with('$') && r_.local_prefix().empty() &&
            !(r_.type() == Rule::OUTBOUND && rules::is_receipt_filter(f))))
-        fault(key, "is not a valid topic filter, or is reserved for the node",
-              "write \"sensors/+/alarm\"");
+        fault(key, "is not a valid topic filter, or begins with $", "write \"sensors/+/alarm\"");
       else if (std::count(r_.topics().begin(), r_.topics().begin() + i, f) > 0)
         fault(key, "is listed twice", "remove it");
     }
@@ -207,14 +206,13 @@ class rule_check {
     only_for("an outbound or inbound rule", {"topic"});
   }
   void device_topic() {
-    if (is_bridge() || !r_.topics().empty())
+    if (is_bridge() || (r_.type() == Rule::OUTBOUND && !r_.topics().empty()))
       filters();
     else
       needs("topic", r_.topic());
     if (!r_.topic().empty() && !good_parent_topic(r_.topic()))
       fault("topic", '"' + r_.topic() + "\" is not a parent topic",
-            "write the first level alone, which also covers the topics below it, or filters in "
-            "`topics`; $SYS, $share, $delayed and $withheld are reserved");
+            "write the first level alone: the rule covers it and all topics below it");
     if (r_.type() == Rule::OUTBOUND) only_for("an inbound or status rule", {"group"});
   }
   void delivered() {
@@ -275,13 +273,10 @@ class rule_check {
   const proto::Connector* connector_;  // null: the default one
 };
 
-// The topic or filter of the inbound rule that the outbound rule also takes; empty: none.
-std::string common_topic(const Rule& inbound, const Rule& outbound) {
-  for (const std::string& one : rules::filters_of(inbound))
-    for (const std::string& other : rules::filters_of(outbound))
-      if (!one.empty() && !other.empty() && mqtt::overlaps(one, other))
-        return inbound.topic().empty() ? one : inbound.topic();
-  return {};
+bool takes_below(const Rule& outbound, const std::string& parent) {
+  return std::ranges::any_of(rules::filters_of(outbound), [&](const std::string& filter) {
+    return mqtt::overlaps(filter, parent + "/#");
+  });
 }
 
 // A message that an outbound rule sends and an inbound rule brings back to the same topic would go
@@ -291,13 +286,14 @@ void check_loops(const checker& k) {
   for (int i = 0; i < rules.size(); ++i)
     for (int o = 0; o < rules.size(); ++o)
       if (rules[i].type() == Rule::INBOUND && rules[o].type() == Rule::OUTBOUND &&
-          k.given("rules." + std::to_string(o) + ".type") && rules[i].has_queue() &&
-          rules[i].queue() == rules[o].queue() && rules[i].connector() == rules[o].connector())
-        if (const std::string topic = common_topic(rules[i], rules[o]); !topic.empty())
-          k.fault("rules." + std::to_string(i) + ".queue",
-                  "makes a loop with the outbound rule \"" + rules[o].id() +
-                      "\": both join topic \"" + topic + "\" and queue \"" + rules[i].queue() + '"',
-                  "give each direction its own queue");
+          k.given("rules." + std::to_string(o) + ".type") && !rules[i].topic().empty() &&
+          rules[i].queue() == rules[o].queue() && rules[i].connector() == rules[o].connector() &&
+          takes_below(rules[o], rules[i].topic()))
+        k.fault("rules." + std::to_string(i) + ".queue",
+                "makes a loop with the outbound rule \"" + rules[o].id() +
+                    "\": both join topic \"" + rules[i].topic() + "\" and queue \"" +
+                    rules[i].queue() + "\"",
+                "give each direction its own queue");
 }
 
 bool overlap_remotely(const Rule& a, const Rule& b) {

@@ -107,21 +107,6 @@ void check_auto_subscriptions(const checker& k) {
   }
 }
 
-void check_lifetimes(const checker& k) {
-  const auto& all = k.config.topics().lifetimes();
-  for (int i = 0; i < all.size(); ++i) {
-    const std::string path = "topics.lifetimes." + std::to_string(i);
-    const std::string& filter = all[i].filter();
-    if (!mqtt::valid_topic_filter(filter) || mqtt::parse_shared(filter))
-      k.fault(path + ".filter", '"' + filter + "\" is not a topic filter",
-              "for example \"home/+/set\"");
-    else if (filter.contains("%c") || filter.contains("%u"))
-      k.fault(path + ".filter", "cannot have a placeholder", "write + for that level");
-    if (!all[i].has_lifetime_s())
-      k.fault(path + ".lifetime_s", "is missing", "add lifetime_s: 30s");
-  }
-}
-
 void check_meters(const checker& k) {
   const auto& all = k.config.topics().metrics();
   constexpr int most = metrics::topic_meters::filters_max;
@@ -150,7 +135,6 @@ void check_topics(const checker& k) {
   check_groups(k);
   check_rewrites(k);
   check_auto_subscriptions(k);
-  check_lifetimes(k);
   check_meters(k);
 }
 

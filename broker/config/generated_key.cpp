@@ -3,7 +3,6 @@
 #include <absl/strings/escaping.h>
 
 #include <algorithm>
-#include <filesystem>
 
 #include "base/crypto.hpp"
 #include "broker/config/http_keys.hpp"
@@ -40,11 +39,6 @@ const proto::HttpKey* generated_key(const loaded_config& c) {
   const int last = c.values.http().keys_size() - 1;
   if (last < 0 || c.origins.contains("http.keys." + std::to_string(last) + ".name")) return nullptr;
   return &c.values.http().keys(last);
-}
-
-bool lacks_generated_key(const loaded_config& c) {
-  std::error_code ec;
-  return generated_key(c) && !std::filesystem::exists(generated_key(c)->secret_file(), ec) && !ec;
 }
 
 absl::Status store_generated_key(const loaded_config& c, const std::string& secret) {

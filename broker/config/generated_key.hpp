@@ -20,7 +20,6 @@ std::string find_generated_key_file(const config& c, const std::string& file);
 // Appends the key, unless http.keys is [] or has an admin key, or the node is open (openness.hpp).
 void add_generated_key(loaded_config& c);
 const proto::HttpKey* generated_key(const loaded_config& c);  // null: it has none
-bool lacks_generated_key(const loaded_config& c);             // it has one, but no file
 
 // Writes a new secret, which only this user can read, unless the key has one or is not in use.
 absl::Status write_generated_key(const loaded_config& c);

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/crypto.hpp"
+#include "base/wall_clock.hpp"
 #include "broker/config/http_keys.hpp"
 #include "broker/config/openness.hpp"
 #include "broker/config/settings/group_defaults.hpp"
@@ -26,6 +27,32 @@ std::shared_ptr<const access::user_table> to_users(const config& c) {
     else if (auto v = access::parse_verifier(u.scram()))
       table->add_verifier(u.name(), std::move(*v));
   }
+  return table;
+}
+
+std::shared_ptr<const access::role_table> to_roles(const config& c) {
+  using proto::TopicRight;
+  if (c.access().roles_size() == 0) return nullptr;
+  std::vector<access::role_lines> all;
+  for (const auto& r : c.access().roles()) {
+    auto& role = all.emplace_back();
+    role.name = r.name();
+    role.any_client_id = r.client_id() == proto::Role::ANY;
+    role.disconnects_v3 = r.denied() == proto::Role::DISCONNECT;
+    for (const auto& t : r.topics()) {
+      const bool allows = t.deny() == TopicRight::NONE;
+      const auto act = allows ? t.allow() : t.deny();
+      role.rights.push_back({.filter = t.filter(),
+                             .allows = allows,
+                             .publish = act != TopicRight::SUBSCRIBE,
+                             .subscribe = act != TopicRight::PUBLISH,
+                             .retain = t.retain(),
+                             .qos_max = static_cast<uint8_t>(t.qos_max())});
+    }
+  }
+  auto table = std::make_shared<access::role_table>(std::move(all), c.access().enforce());
+  for (const auto& u : c.access().users())
+    if (u.has_role()) table->give(u.name(), u.role());
   return table;
 }
 
@@ -113,8 +140,6 @@ topic_settings to_topics(const config& c) {
                                  .no_local = a.no_local(),
                                  .retain_as_published = a.retain_as_published(),
                                  .retain_handling = static_cast<uint8_t>(a.retain_handling())}});
-  for (const auto& l : from.lifetimes())
-    t.lifetimes.push_back({l.filter(), uint64_t{l.lifetime_s()} * 1000});
   if (from.metrics_size() > 0)
     t.meters = std::make_shared<metrics::topic_meters>(
         std::vector<std::string>(from.metrics().begin(), from.metrics().end()));
@@ -122,32 +147,6 @@ topic_settings to_topics(const config& c) {
 }
 
 }  // namespace
-
-std::shared_ptr<const access::role_table> to_roles(const config& c) {
-  using proto::TopicRight;
-  if (c.access().roles_size() == 0) return nullptr;
-  std::vector<access::role_lines> all;
-  for (const auto& r : c.access().roles()) {
-    auto& role = all.emplace_back();
-    role.name = r.name();
-    role.any_client_id = r.client_id() == proto::Role::ANY;
-    role.disconnects_v3 = r.denied() == proto::Role::DISCONNECT;
-    for (const auto& t : r.topics()) {
-      const bool allows = t.deny() == TopicRight::NONE;
-      const auto act = allows ? t.allow() : t.deny();
-      role.rights.push_back({.filter = t.filter(),
-                             .allows = allows,
-                             .publish = act != TopicRight::SUBSCRIBE,
-                             .subscribe = act != TopicRight::PUBLISH,
-                             .retain = t.retain(),
-                             .qos_max = static_cast<uint8_t>(t.qos_max())});
-    }
-  }
-  auto table = std::make_shared<access::role_table>(std::move(all), c.access().enforce());
-  for (const auto& u : c.access().users())
-    if (u.has_role()) table->give(u.name(), u.role());
-  return table;
-}
 
 std::shared_ptr<const access::product_keys> to_product_keys(const config& c,
                                                             const access::role_table* roles) {
@@ -200,6 +199,20 @@ settings to_settings(const config& c) {
   s.counts_amqp_disconnects = c.product().amqp_count_disconnects();
   s.guard = to_policy(c);
   s.topics = to_topics(c);
+  return s;
+}
+
+settings reloaded_settings(const config& c, const operate::changes& changed,
+                           const settings& before) {
+  const auto changes_roles = [](const operate::change& one) {
+    return one.key.starts_with("access.roles") || one.key == "access.enforce" ||
+           one.key == "product.device_role" ||
+           (one.key.starts_with("access.users.") && one.key.ends_with(".role"));
+  };
+  settings s = to_settings(c);
+  s.former_roles = before.former_roles;
+  if (std::ranges::any_of(changed, changes_roles))
+    access::add_replaced(s.former_roles, {before.roles, before.product, wall_clock_ms()});
   return s;
 }
 

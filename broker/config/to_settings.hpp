@@ -5,15 +5,17 @@
 #pragma once
 
 #include "broker/config/config.hpp"
+#include "broker/config/config_diff.hpp"
 #include "broker/config/settings/settings.hpp"
 
 namespace dunlin {
 
 // `c` must be one that load_config() has accepted.
 settings to_settings(const config& c);
-// A part of them. Null: there are no roles.
-std::shared_ptr<const access::role_table> to_roles(const config& c);
-// Another, with what the files of the secrets have now. Null: there are no keys and topics.
+// The same for a reload, with the former roles.
+settings reloaded_settings(const config& c, const operate::changes& changed,
+                           const settings& before);
+// A part of them, with what the files of the secrets have now. Null: there are no keys and topics.
 std::shared_ptr<const access::product_keys> to_product_keys(const config& c,
                                                             const access::role_table* roles);
 

@@ -41,7 +41,6 @@ class client_aliases {
     kept = std::string(p.topic);  // not assigned: that would keep the room of a longer topic
     return {};
   }
-  bool empty() const { return topics_.empty(); }
 
  private:
   std::vector<std::string> topics_;  // by alias - 1

@@ -38,6 +38,9 @@ inline bool parse_delayed(std::string_view topic, uint32_t* seconds, std::string
   return mqtt::valid_topic_name(*rest);
 }
 
+// A due message that a reload denies waits so long for its permission.
+inline constexpr uint64_t denied_wait_ms = uint64_t{24} * 3'600'000;
+enum class author_check : uint8_t { first, repeated, last };
 enum class author_verdict : uint8_t { publish, wait, drop };
 
 class delayed {
@@ -46,6 +49,11 @@ class delayed {
     mqtt::message_ptr msg;
     core::publisher publisher = {};
     uint64_t denied_until_ms = 0;  // 0: it has not been denied
+
+    author_check check_at(uint64_t now_ms) const {
+      if (denied_until_ms == 0) return author_check::first;
+      return now_ms < denied_until_ms ? author_check::repeated : author_check::last;
+    }
 
     size_t footprint() const { return msg->footprint() + sizeof(waiting); }
   };

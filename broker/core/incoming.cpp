@@ -143,7 +143,6 @@ void incoming::answered(uint32_t number, const std::vector<refusal>& refusals) {
   for (const refusal& f : refusals) {
     if (f.slot >= r.slots) continue;
     slot& s = slots_[base + f.slot];
-    if (f.code == refused_by_receiver && is_error(s.code)) continue;
     s.has_subscriber |= f.code == reason::success;
     if (is_error(f.code) || !is_error(s.code))
       s.code = s.has_subscriber && !is_error(f.code) ? reason::success : f.code;
@@ -189,13 +188,15 @@ void incoming::write_code(const slot& s, mqtt::version v, uint32_t ack_bytes_max
                           refusal_texts* texts, std::string& out) {
   const auto type = s.qos == 1 ? packet_type::puback : packet_type::pubrec;
   const auto own = texts ? texts->extract(s.id) : refusal_texts::node_type();
-  // MQTT has no reason code of an acknowledgement for these, so only the text says they are final.
-  std::string_view text;
-  if (s.code == reason::packet_too_large) text = "payload too large: see limits.payload_bytes_max";
-  if (s.code == refused_by_receiver) text = dropped_text;
-  const reason code = text.empty() ? s.code : reason::quota_exceeded;
+  // MQTT has no reason code of an acknowledgement for this, so only the text says that it is final.
+  const bool too_large = s.code == reason::packet_too_large;
+  const reason code = too_large ? reason::quota_exceeded : s.code;
   if (ack_bytes_max != 0 && is_error(code)) {
-    mqtt::ack a{type, s.id, code, text.empty() ? mqtt::explain(code) : text, {}};
+    mqtt::ack a{type,
+                s.id,
+                code,
+                too_large ? "payload too large: see limits.payload_bytes_max" : mqtt::explain(code),
+                {}};
     constexpr size_t around = 9;  // header 2, identifier 2, code 1, property length 1, property 3
     constexpr size_t longer = 4;  // a long text makes each of the two lengths take 3 bytes
     if (own && own.mapped().size() + around + longer <= ack_bytes_max)

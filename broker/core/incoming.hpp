@@ -17,7 +17,6 @@
 #include <cstdint>
 #include <memory>
 #include <string>
-#include <string_view>
 #include <vector>
 
 #include "broker/core/originals.hpp"
@@ -33,12 +32,6 @@ struct refusal {
   mqtt::reason code = mqtt::reason::unspecified_error;
   bool by_rule = false;  // an outbound rule has refused it, which does not affect other receivers
 };
-
-// The code of a refusal for a message that was dropped. A client gets Quota exceeded instead, with
-// this reason string, by which Dunlin's bridge knows not to repeat the message.
-inline constexpr mqtt::reason refused_by_receiver = mqtt::reason::receive_maximum_exceeded;
-inline constexpr std::string_view dropped_text =
-    "a full session or group dropped the message: do not repeat it";
 
 // Reason strings for refused messages, by packet identifier.
 using refusal_texts = absl::flat_hash_map<uint16_t, std::string>;

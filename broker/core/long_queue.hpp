@@ -38,7 +38,6 @@ uint32_t expiry_s(const mqtt::message& m, int64_t clock_ms);
 struct stored_message {
   mqtt::message_ptr msg = {};
   uint64_t number = 0;
-  uint32_t expires_s = 0;  // with `number`: as in long_queue::stored
 };
 
 class long_queue {
@@ -78,7 +77,7 @@ class long_queue {
   uint64_t bytes() const { return stored_bytes_ + recent_bytes_; }
   uint64_t bytes_in_memory() const { return recent_bytes_; }
   stored_message oldest() const {
-    if (!stored_.empty()) return {.number = stored_[0].number, .expires_s = stored_[0].expires_s};
+    if (!stored_.empty()) return {.number = stored_[0].number};
     return recent_.empty() ? stored_message{} : stored_message{recent_[0].msg};
   }
 
@@ -163,13 +162,9 @@ class long_queue {
   page_changes take_opened(std::vector<std::vector<stored>> lists);
   // The first page with a number above `after`, among the first `messages`. 0: none.
   uint64_t page_to_filter(uint64_t after, size_t messages);
-  // Likewise for this page. False: the queue does not have it.
-  bool ask_to_filter(uint64_t page);
-  // The answer: the page's entries. It keeps those for whose index `stays` returns true. A position
-  // from `counted_max` on may be reported too low, but not below that.
+  // The answer: the page's entries. It keeps those for whose index `stays` returns true.
   page_changes take_filtered(const std::vector<stored>& entries,
-                             const std::function<bool(size_t)>& stays,
-                             size_t counted_max = SIZE_MAX);
+                             const std::function<bool(size_t)>& stays);
 
   // -- removing from the middle --
   // The numbers of those of the first `messages` that are on the disk alone and in no page, divided
@@ -197,7 +192,6 @@ class long_queue {
   void add_shared(uint32_t share, const amount& a);
   void forget_shared(uint32_t share, const amount& a);
   name drop_first();  // message or page
-  size_t find_page(uint64_t page);
   size_t extensible_page(uint32_t share, size_t kept) const;
   size_t compare(const stored& page, const std::vector<stored>& entries, size_t position,
                  page_changes& c);
@@ -211,7 +205,6 @@ class long_queue {
   uint32_t asked_ = 0;    // how many messages that was
   std::vector<uint64_t> asked_pages_;
   size_t asked_pages_end_ = 0;   // in stored_, at most
-  size_t last_found_ = 0;        // in stored_, by find_page()
   uint64_t shortened_page_ = 0;  // the store has more messages in it
   // Numbers in the log: of all that add() has got, and see set_highest_in_front().
   uint64_t highest_ = 0, highest_in_front_ = 0;

@@ -150,31 +150,14 @@ uint64_t long_queue::page_to_filter(uint64_t after, size_t messages) {
   return lowest == UINT64_MAX ? 0 : asked_pages_.emplace_back(lowest);
 }
 
-// The page's place in the ring, or the size of that. Pages are filtered in about their order, so
-// the search spreads from the last result.
-size_t long_queue::find_page(uint64_t page) {
-  const size_t size = stored_.size(), from = std::min(last_found_, size);
-  for (size_t distance = 0; distance <= size; ++distance)
-    for (const size_t i : {from + distance, from - std::min(from, distance)})
-      if (i < size && is_page(stored_[i].number) && page_of(stored_[i].number) == page)
-        return last_found_ = i;
-  return size;
-}
-
-bool long_queue::ask_to_filter(uint64_t page) {
-  if (find_page(page) < stored_.size()) asked_pages_.push_back(page);
-  return awaits_pages();
-}
-
 long_queue::page_changes long_queue::take_filtered(const std::vector<stored>& entries,
-                                                   const std::function<bool(size_t)>& stays,
-                                                   size_t counted_max) {
+                                                   const std::function<bool(size_t)>& stays) {
   const uint64_t page = std::exchange(asked_pages_, {}).front();
   page_changes c;
-  size_t at = find_page(page), position = 0;
+  size_t at = 0, position = 0;
+  for (; at < stored_.size(); position += messages_of(stored_[at++].number))
+    if (is_page(stored_[at].number) && page_of(stored_[at].number) == page) break;
   if (at == stored_.size()) return c;
-  for (size_t i = 0; i < at && position < counted_max; ++i)
-    position += messages_of(stored_[i].number);
   stored left{.number = page_name(page, 0)};
   left.set_share(stored_[at].share());
   for (size_t i = compare(stored_[at], entries, position, c); i < entries.size(); ++i) {

@@ -166,10 +166,6 @@ class outgoing {
   void clear(tally& t);
 
   size_t queued_messages() const { return queue_.size(); }
-  // Of retained messages. After a drop, it may be true until the queue is empty.
-  bool has_queued_copies() const {
-    return !queue_.empty() && extras_ && !extras_->queued_copies.empty();
-  }
   size_t in_flight() const { return flight_.size() - done_; }
   // Whether the next message would have to wait for an acknowledgement.
   bool window_full() const { return !queue_.empty() || !may_send_new(); }

@@ -31,8 +31,6 @@ struct publisher {
   bool was_idle = false;
   // Its QoS 1 and 2 messages have passed the gates of their receivers (admission.hpp).
   bool is_admitted = false;
-  // An MQTT 5 client: it is told if all receivers have dropped a message for lack of their share.
-  bool hears_of_drops = false;
   uint32_t source = 0;         // distinguishes the publishers that share a sending actor
   shared_text client_id = {};  // empty unless a client or a bridge published the message
   std::shared_ptr<delivery_report> report = {};  // null unless an inbound rule waits for it

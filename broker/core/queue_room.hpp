@@ -11,7 +11,6 @@
 //
 //   base.follow(length, space, is_paced);
 //   if ((length - base.value()).exceeds(capacity) && !space.takes(length)) drop();
-//   if (space.stops(length.bytes)) drop();
 #pragma once
 
 #include <algorithm>
@@ -24,13 +23,9 @@ namespace dunlin::core {
 // What all queues use of the store, and what they may use. One long queue gets half of the limit,
 // and all together three quarters, so the longest stop first. Declared groups get seven eighths.
 struct store_space {
-  static constexpr uint64_t short_queue_bytes = 1 << 20;
-
   amount used = {};
   amount limit = {};  // zero: the queue has a cap, or its store keeps no long queues
-  uint64_t reserved_bytes = 0;  // of `used`: what declared groups and spools hold
   bool is_for_declared_group = false;
-  bool is_paced = false;  // the receiver keeps up, so back-pressure bounds its queue
 
   bool has_long_queues() const { return limit.bytes > 0; }
   // By how much a queue of this length, which `used` includes, can grow within its share.
@@ -45,16 +40,6 @@ struct store_space {
     return left.messages > 0 && left.bytes > 0 ? left : amount{};
   }
   bool takes(const amount& length) const { return room(length).bytes > 0; }
-
-  // Each queue may exceed its share by its capacity, and that adds up. So once sessions and
-  // undeclared groups hold their three quarters, only short and paced queues grow at all.
-  uint64_t bytes_until_stop(uint64_t queue_bytes) const {
-    if (!has_long_queues() || is_for_declared_group || is_paced) return unlimited.bytes;
-    const auto left = [](uint64_t most, uint64_t taken) { return most - std::min(most, taken); };
-    return std::max(left(short_queue_bytes, queue_bytes),
-                    left(limit.bytes / 4 * 3, left(used.bytes, reserved_bytes)));
-  }
-  bool stops(uint64_t queue_bytes) const { return bytes_until_stop(queue_bytes) == 0; }
 };
 
 // What a queue can still take: the greater of two amounts.
@@ -72,8 +57,7 @@ struct room_left {
 
 inline room_left room_left_of(const amount& length, const amount& base, const amount& capacity,
                               const store_space& s, uint64_t overhead_bytes = 0) {
-  const amount own = capacity - (length - base);
-  return {.in_capacity = {own.messages, std::min(own.bytes, s.bytes_until_stop(length.bytes))},
+  return {.in_capacity = capacity - (length - base),
           .in_store = s.room({length.messages, length.bytes + overhead_bytes * length.messages}),
           .overhead_bytes = overhead_bytes};
 }

@@ -40,7 +40,6 @@ class retained_feeds {
   struct page {
     Receiver to = nullptr;
     uint64_t number = 0;  // to be confirmed by credit(); 0: there was nothing to send
-    bool is_last = false;  // it has completed the receiver's last job
   };
 
   // Starts from the first topic, also when the receiver has subscribed to this filter before.
@@ -102,7 +101,6 @@ class retained_feeds {
     if (it == feeds_.end() || !it->second.queued) return {to, 0};
     feed& f = it->second;
     f.queued = false;
-    const bool had_jobs = !f.jobs.empty();
     bool any = false;
     while (!f.jobs.empty() && b.messages > 0 && b.bytes > 0 && b.topics > 0) {
       job& j = f.jobs.front();
@@ -117,16 +115,15 @@ class retained_feeds {
       f.jobs.pop_front();
       if (b.topics > 0) --b.topics;  // a search that finds nothing is work too
     }
-    const bool is_last = had_jobs && f.jobs.empty();
     if (any) {
       f.unconfirmed = ++last_;
-      return {to, last_, is_last};
+      return {to, last_};
     }
     if (f.jobs.empty())
       feeds_.erase(it);
     else
       queue(to, f);
-    return {to, 0, is_last};
+    return {to, 0};
   }
 
  private:

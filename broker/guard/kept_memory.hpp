@@ -63,12 +63,6 @@ class kept_memory {
     return (connected ? connected_max_ : offline_max_).load(std::memory_order_relaxed);
   }
 
-  // What may be read from the store before any client needs it. That ends at half of the limit.
-  uint64_t spare_for_reads() const {
-    const uint64_t half = max_bytes() / 2;
-    return (half - std::min(half, bytes())) / 4;
-  }
-
   uint64_t bytes() const { return bytes_.load(std::memory_order_relaxed); }
   uint64_t max_bytes() const { return max_bytes_.load(std::memory_order_relaxed); }
 

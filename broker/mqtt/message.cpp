@@ -13,7 +13,7 @@ namespace {
 
 // The size of the properties of a 5.0 packet.
 size_t property_bytes(const message& m, const send_form& f) {
-  size_t n = m.properties_without_route().size() + f.subscription_ids.size();
+  size_t n = m.properties().size() + f.subscription_ids.size();
   if (m.expires_ms() != message::never) n += 5;
   if (f.topic_alias) n += 3;
   return n;
@@ -39,7 +39,7 @@ void put_properties(const message& m, const send_form& f, writer& w) {
     w.u8(property::topic_alias);
     w.u16(f.topic_alias);
   }
-  w.bytes(m.properties_without_route());
+  w.bytes(m.properties());
   w.bytes(f.subscription_ids);
 }
 
@@ -101,27 +101,6 @@ message_ptr message::under(std::string_view topic) const {
   made.m_->expires_ms_ = expires_ms_;
   made.m_->stamp_ = stamp_;
   if (relabeled_ && topic == this->topic()) made->set_relabeled(relabeled_p2p_);
-  return made;
-}
-
-size_t message::route_offset() const {
-  const size_t at = properties().rfind(encoded_route_key);
-  if (at == std::string_view::npos) return at;
-  const std::string_view value = properties().substr(at + encoded_route_key.size());
-  const bool is_last = value.size() > 2 && 2 + (size_t{static_cast<uint8_t>(value[0])} << 8 |
-                                                static_cast<uint8_t>(value[1])) ==
-                                               value.size();
-  return is_last ? at : std::string_view::npos;
-}
-
-std::string_view message::route() const {
-  return has_route() ? properties().substr(route_offset() + encoded_route_key.size() + 2) : topic();
-}
-
-message_ptr message::with_lifetime(uint64_t expires_ms) const {
-  message_ptr made = under(topic());
-  made.m_->expires_ms_ = expires_ms;
-  made.m_->has_lifetime_ = true;
   return made;
 }
 

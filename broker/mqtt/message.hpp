@@ -61,13 +61,10 @@ class message {
 
   // The same message with another topic.
   message_ptr under(std::string_view topic) const;
-  // The same message with an expiry that the node has chosen, and that only queues observe.
-  message_ptr with_lifetime(uint64_t expires_ms) const;
-  bool has_lifetime() const { return has_lifetime_; }
 
   std::string_view topic() const { return {body() + 2, topic_size_}; }
   std::string_view payload() const { return {body() + 2 + topic_size_, payload_size_}; }
-  std::string_view properties() const {  // encoded
+  std::string_view properties() const {  // those that subscribers get, encoded
     return {body() + 2 + topic_size_ + payload_size_, properties_size_};
   }
   uint8_t qos() const { return qos_; }
@@ -81,14 +78,6 @@ class message {
     relabeled_ = true;
     relabeled_p2p_ = is_p2p;
   }
-  // The topic that subscriptions have matched. A relabeled message has it in its last property, so
-  // every storage keeps it. It is topic() for one from version 0.9, and for a point-to-point one.
-  std::string_view route() const;
-  std::string_view properties_without_route() const {
-    return relabeled_ ? properties().substr(0, route_offset()) : properties();
-  }
-  bool has_route() const { return properties_without_route().size() < properties_size_; }
-  static constexpr std::string_view encoded_route_key{"\046\000\013dunlinRoute", 14};
   // When it expires, in milliseconds of the broker's clock; `never` without an expiry.
   uint64_t expires_ms() const { return expires_ms_; }
   bool expired(uint64_t now_ms) const { return now_ms >= expires_ms_; }
@@ -112,11 +101,8 @@ class message {
   enum class searched : uint8_t { memory = 1, database = 2 };
   bool is_unmatched_after(searched side) const {
     const auto bit = static_cast<uint64_t>(side);
-    return (std::atomic_ref(number_).fetch_or(bit, std::memory_order_relaxed) & 3) == (bit ^ 3);
+    return std::atomic_ref(number_).fetch_or(bit, std::memory_order_relaxed) == (bit ^ 3);
   }
-  // Likewise, a shard tells the inbox writer of a receiver without an inbox.
-  void note_other_receiver() const { std::atomic_ref(number_).fetch_or(4); }
-  bool has_other_receiver() const { return (std::atomic_ref(number_).load() & 4) != 0; }
   // The bytes that it takes in memory; queue limits count them.
   size_t footprint() const {
     return sizeof(message) + 2 + topic_size_ + payload_size_ + properties_size_;
@@ -143,7 +129,6 @@ class message {
   friend class message_ptr;
   friend void encode_v3(const message& m, uint8_t first_byte, uint16_t packet_id, std::string& out);
   message() = default;
-  size_t route_offset() const;  // in properties(); npos: it has no route
   // Memory for a message with a body of this size. It counts as kept (base/kept_bytes.hpp) until
   // free().
   static message* allocate(size_t body_bytes);
@@ -158,7 +143,7 @@ class message {
   uint32_t properties_size_ = 0;
   uint16_t topic_size_ = 0;
   uint8_t qos_ = 0;
-  bool retain_ : 1 = false, has_lifetime_ : 1 = false;
+  bool retain_ : 1 = false;
   mutable bool relabeled_ : 1 = false, relabeled_p2p_ : 1 = false;
   mutable uint64_t number_ = 0;
   mutable uint64_t stamp_ = 0;

@@ -3,7 +3,6 @@
 #include <bit>
 #include <cstdint>
 
-#include "base/topic_filter.hpp"
 #include "base/utf8.hpp"
 #include "broker/mqtt/ascii.hpp"
 
@@ -91,13 +90,30 @@ bool is_reserved_for_server(std::string_view topic, std::string_view client_id) 
          (client_id.empty() || topic != std::string(gateway_prefix).append(client_id) + "/state");
 }
 
-bool has_reserved_level(std::string_view topic) {
-  const std::string_view level = topic.substr(0, topic.find('/'));
-  return level == "$SYS" || level == "$share" || level == "$delayed" || level == "$withheld";
-}
-
 bool matches(std::string_view filter, std::string_view topic) {
-  return filter_matches(filter, topic);
+  if (filter.empty() || topic.empty()) return false;
+  if (topic[0] == '$' && (filter[0] == '+' || filter[0] == '#')) return false;
+  size_t f = 0;
+  size_t t = 0;
+  for (;;) {  // both stand at the beginning of a level
+    if (f < filter.size() && filter[f] == '#') return true;
+    if (f < filter.size() && filter[f] == '+') {
+      ++f;
+      while (t < topic.size() && topic[t] != '/') ++t;
+    } else {
+      while (f < filter.size() && filter[f] != '/') {
+        if (t == topic.size() || topic[t] != filter[f]) return false;
+        ++f;
+        ++t;
+      }
+    }
+    // Both must stand at the end of a level now.
+    if (f < filter.size() && filter[f] != '/') return false;
+    if (t == topic.size()) return f == filter.size() || filter.substr(f) == "/#";
+    if (topic[t] != '/' || f == filter.size()) return false;
+    ++f;
+    ++t;
+  }
 }
 
 }  // namespace dunlin::mqtt

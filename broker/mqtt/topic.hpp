@@ -40,10 +40,6 @@ inline constexpr std::string_view gateway_prefix = "$SYS/broker/connection/";
 // All of $SYS is, except for the state of this client.
 bool is_reserved_for_server(std::string_view topic, std::string_view client_id);
 
-// Whether the first level of a topic or filter has a meaning to the node: $SYS, $share, $delayed
-// or $withheld. Other topics that begin with '$' are ordinary ones.
-bool has_reserved_level(std::string_view topic);
-
 // "a/b" of "a/b/c". All topics and filters with the same first two levels belong to the same shard.
 inline std::string_view first_two_levels(std::string_view topic) {
   const size_t slash = topic.find('/');

@@ -5,8 +5,8 @@
 namespace dunlin {
 
 void start_guard(node_context& d) {
-  d.check_delayed = [&d](core::delayed::entry& e, uint64_t now_ms) {
-    return check_delayed_author(d, e, now_ms);
+  d.check_delayed = [&d](const core::delayed::entry& e, uint64_t now_ms) {
+    return check_delayed_author(d, e.publisher, *e.msg, e.check_at(now_ms));
   };
   for (auto* r : d.reactors)
     d.watches.push_back(std::make_unique<reactor_watch>(*r, d.guard, d.watches));

@@ -55,7 +55,6 @@
 #include "broker/node/process/signals.hpp"
 #include "broker/node/process/tls_digests.hpp"
 #include "broker/node/providers/node_provider.hpp"
-#include "broker/node/role_history.hpp"
 #include "broker/node/store_metrics.hpp"
 #include "broker/node/write_buffers.hpp"
 #include "broker/operate/metrics/amqp_dead_letters.hpp"
@@ -106,7 +105,7 @@ class service final : public node_provider {
   // Reads the configuration again and answers who asked for it; on the main thread.
   void reload_now();
   void empty_if_asked();
-  void each_second();
+  void follow_memory_limit() { fit_write_buffers(node_.guard()); }
   void stop();
   int exit_code() const { return node_.must_start_again() ? 1 : 0; }
 
@@ -126,8 +125,6 @@ class service final : public node_provider {
   absl::Status start_product();
   using reload_answer = std::function<void(operate::reload_outcome)>;
   std::vector<reload_answer> take_waiting();
-  void put_settings(settings s, const config& c);
-  void apply_api_keys();
   void adopt_api_key();
   void read_api_keys();
   void reload_certificates(operate::reload_outcome& told);
@@ -137,7 +134,6 @@ class service final : public node_provider {
   const config& config_;  // that it was started with
   mutable node node_;     // its accessors are not const
   catalog_service catalog_;
-  role_history role_history_;
   std::unique_ptr<database_port> database_;  // null unless store.sessions is postgresql
   observation observation_;
   certificate_metrics certificates_;
@@ -202,16 +198,13 @@ absl::Status service::start() {
   if (auto s = node_.start_cluster(); !s.ok()) return s;
   // The first client already finds what the clients of the other nodes want.
   if (database_) database_->follow(!had_api_key);
-  role_history_.load(data_dir, database_ ? &database_->database() : nullptr);
   const auto has_joined = [this] {
-    return node_.has_joined() && role_history_.is_loaded() &&
-           (!database_ || database_->has_joined());
+    return node_.has_joined() && (!database_ || database_->has_joined());
   };
   while (!has_joined() && !must_stop()) std::this_thread::sleep_for(std::chrono::milliseconds(10));
   if (!has_joined()) return absl::OkStatus();  // it has to stop before it has begun
   if (catalog_.catch_up() || database_)
     if (auto s = rules_->refresh(); !s.ok()) return s;
-  put_settings(*node_.shared_settings(), config_);
   node_.context().starting = false;
   adopt_api_key();
   catalog_.hold_later_users(config_);
@@ -397,28 +390,15 @@ void service::reload_now() {
       outcome.warnings.push_back(std::string(s.message()));
     if (auto s = configuration::write_generated_key(reloader_.now()); !s.ok())
       outcome.warnings.push_back(std::string(s.message()));
-    apply_api_keys();  // their files may have changed, too
+    if (database_) database_->api_key().note_file(reloader_.now(), /*replaces=*/true);
+    adopt_api_key();
+    read_api_keys();  // their files may have changed, too
     catalog_.record_users(reloader_.now().values);
     if (product_) product_->change(product::to_http(reloader_.now().values));
   }
   refused_ = !outcome.faults.empty();
   log_reload(outcome);
   for (const auto& done : asked) done(outcome);
-}
-
-// The key's file is the only copy that commands have, so none of them could ask for a reload.
-void service::each_second() {
-  fit_write_buffers(node_.guard());
-  const loaded_config& now = reloader_.now();
-  if (!configuration::lacks_generated_key(now)) return;
-  configuration::write_generated_key(now).IgnoreError();  // a reload reports it
-  if (!configuration::lacks_generated_key(now)) apply_api_keys();
-}
-
-void service::apply_api_keys() {
-  if (database_) database_->api_key().note_file(reloader_.now(), /*replaces=*/true);
-  adopt_api_key();
-  read_api_keys();
 }
 
 void service::adopt_api_key() {
@@ -443,11 +423,6 @@ void service::reload_certificates(operate::reload_outcome& told) {
                           "certificates", "read again", operate::in_force::at_once});
 }
 
-void service::put_settings(settings s, const config& c) {
-  s.former_roles = role_history_.add(c);
-  node_.put(std::move(s));
-}
-
 std::vector<std::string> service::put_in_force(const config& wanted,
                                                const operate::changes& changed) {
   if (phase_ > phase::ready) return {"the node is being removed from its cluster"};
@@ -455,7 +430,7 @@ std::vector<std::string> service::put_in_force(const config& wanted,
   if (auto s = rules_->prepare(wanted); !s.ok()) return {std::string(s.message())};
   if (auto faults = node_.listeners().change(to_listeners(wanted)); !faults.empty()) return faults;
   catalog_.hold_later_users(wanted);
-  put_settings(to_settings(wanted), wanted);
+  node_.put(reloaded_settings(wanted, changed, *node_.shared_settings()));
   observation_.configure(wanted);
   configure_log(wanted);
   log_crashes(static_cast<log::format>(wanted.log().format()));
@@ -522,7 +497,7 @@ int serve(const loaded_config& loaded) {
   }
   tell_service_manager("READY=1");
   int got = 0;
-  while ((got = next_signal(file, [s] { s->each_second(); })) == SIGHUP) s->reload_now();
+  while ((got = next_signal(file, [s] { s->follow_memory_limit(); })) == SIGHUP) s->reload_now();
   log::info("stopping", {{"signal", ::strsignal(got)}});
   tell_service_manager("STOPPING=1");
   s->stop();

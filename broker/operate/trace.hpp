@@ -45,26 +45,18 @@ struct trace_request {
   uint32_t events_max = UINT32_MAX;
   uint64_t bytes_max = UINT64_MAX;
   uint32_t payload_bytes = 0;  // shown of each payload; 0: none
-  uint64_t idle_ms = 0;        // it ends when it has had no reader for so long; 0: never
 };
 
 class trace {
  public:
   trace(uint64_t id, trace_request r, uint64_t now_ms)
-      : id_(id), request_(std::move(r)), ends_ms_(now_ms + request_.milliseconds) {
-    expect_reader(now_ms);
-  }
+      : id_(id), request_(std::move(r)), ends_ms_(now_ms + request_.milliseconds) {}
 
   uint64_t id() const { return id_; }
   const trace_request& request() const { return request_; }
   uint64_t ends_ms() const { return ends_ms_; }
   bool over(uint64_t now_ms) const {
-    return ended_.load(std::memory_order_relaxed) || now_ms >= ends_ms_ ||
-           now_ms >= idle_at_ms_.load(std::memory_order_relaxed);
-  }
-  // A reader is there until then. Not for a trace that is over.
-  void expect_reader(uint64_t until_ms) {
-    if (request_.idle_ms > 0) idle_at_ms_ = until_ms + request_.idle_ms;
+    return ended_.load(std::memory_order_relaxed) || now_ms >= ends_ms_;
   }
 
   void record(trace_event e, uint64_t now_ms);
@@ -94,7 +86,6 @@ class trace {
   const trace_request request_;
   const uint64_t ends_ms_;
   std::atomic<bool> ended_{false};
-  std::atomic<uint64_t> idle_at_ms_{UINT64_MAX};
   mutable std::mutex mutex_;
   std::deque<trace_event> events_;
   uint64_t last_ = 0;   // number of the newest event

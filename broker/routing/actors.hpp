@@ -92,7 +92,7 @@ struct publish_item {
   publish_item passed_on() const { return {msg, slot & ~sole_receiver, route}; }
 
   std::string_view properties_for_rules() const {
-    return attachment.empty() ? msg->properties_without_route() : attachment.view();
+    return attachment.empty() ? msg->properties() : attachment.view();
   }
   std::string_view routed_to() const { return route.empty() ? msg->topic() : route.view(); }
 };
@@ -141,10 +141,9 @@ struct deliver {
 };
 // The session can take messages again: its publishers need not wait any longer.
 struct drained {
-  receiver_status* receiver = nullptr;  // null: a gate or a delivery_report ends an obligation
+  receiver_status* receiver = nullptr;  // null: a gate has granted one batch, afterwards
   uint64_t obligation = 0;
   bool has_waited = false;
-  std::vector<core::refusal> refusals = {};
 };
 
 // The part of a session that waits for a response, and its own number for the request.
@@ -159,10 +158,6 @@ struct reply_to {
 // A shard or the storage has applied a change of the session's subscriptions.
 struct subscribed {
   reply_to to;
-  // Whether this shard has more retained messages for the session. `ends` follows the last page.
-  enum class feed : uint8_t { unchanged, begins, ends };
-  feed retained = feed::unchanged;
-  uint16_t shard = 0;
 };
 
 // -- sessions -----------------------------------------------------------------

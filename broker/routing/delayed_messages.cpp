@@ -102,6 +102,7 @@ std::vector<core::delayed::entry> delayed_messages::take_due() {
     const auto verdict =
         has_expired ? core::author_verdict::drop : node_.check_delayed(e, home_.now_ms());
     if (verdict == core::author_verdict::wait) {
+      if (e.denied_until_ms == 0) e.denied_until_ms = home_.now_ms() + core::denied_wait_ms;
       const uint64_t until_ms = e.denied_until_ms;
       denied_.add(until_ms, std::move(e));
       continue;

@@ -14,13 +14,6 @@ void tell_reported(const caf::actor_addr& publisher, accepted a) {
 }  // namespace
 
 delivery_report::~delivery_report() {
-  if (is_of_client()) {
-    drained d{.obligation = obligation_};
-    for (const entry& e : messages_)
-      if (e.refused && !e.taken) d.refusals.push_back({e.slot, refused_by_receiver});
-    if (const auto to = caf::actor_cast<caf::actor>(publisher_)) caf::anon_send(to, std::move(d));
-    return;
-  }
   accepted a{read_, {}};
   for (const entry& e : messages_) {
     if (e.taken) a.refusals.push_back({e.slot, mqtt::reason::success});

@@ -5,8 +5,6 @@
 // `success` for each message that a receiver has taken, and `refused_by_receiver` for each that one
 // has dropped.
 //
-// An outbox also makes one for those messages of a client that all their receivers may drop.
-//
 //   from.report = std::make_shared<delivery_report>(self, read, pause);
 //   from.report->add(msg, slot);          // before the batch is sent
 //   report->note(*delivery.msg, taken);   // by each receiver
@@ -19,12 +17,12 @@
 #include <vector>
 
 #include "base/completion_guard.hpp"
-#include "broker/core/incoming.hpp"
 #include "broker/mqtt/message.hpp"
 
 namespace dunlin {
 
-using core::refused_by_receiver;
+// No client ever gets this code for a message.
+inline constexpr mqtt::reason refused_by_receiver = mqtt::reason::receive_maximum_exceeded;
 
 // The rule receives no more messages while somebody keeps `hold`.
 struct rule_pause {
@@ -38,9 +36,6 @@ class delivery_report {
   // The API has an empty `pause`.
   delivery_report(caf::actor_addr publisher, uint32_t read, rule_pause pause)
       : publisher_(std::move(publisher)), read_(read), pause_(std::move(pause)) {}
-  // For a client's messages. The outbox's owner gets `drained`, with those that nobody has taken.
-  delivery_report(caf::actor_addr owner, uint64_t obligation)
-      : publisher_(std::move(owner)), obligation_(obligation) {}
   delivery_report(const delivery_report&) = delete;
   ~delivery_report();
 
@@ -55,8 +50,6 @@ class delivery_report {
   // Otherwise the report only tells what has happened: the publisher is paced and refused as a
   // client is.
   bool is_of_rule() const { return static_cast<bool>(pause_.hold); }
-  // Then a message counts as taken, unless the receiver has used its share of the store.
-  bool is_of_client() const { return obligation_ != 0; }
 
  private:
   struct entry {
@@ -66,9 +59,8 @@ class delivery_report {
   };
 
   const caf::actor_addr publisher_;
-  const uint32_t read_ = 0;
-  const uint64_t obligation_ = 0;
-  const rule_pause pause_ = {};
+  const uint32_t read_;
+  const rule_pause pause_;
   std::mutex mutex_;
   std::vector<entry> messages_;
 };

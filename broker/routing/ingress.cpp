@@ -36,11 +36,6 @@ mqtt::message_ptr ingress::make(const rules::inbound_message& m) {
   if (node_.observer)
     props.forwarded = node_.observer->published(
         {.topic = shown, .id = m.id, .receiver = node_topology::p2p_target(m.topic)}, forwarded);
-  if (!m.shown_topic.empty() && node_topology::p2p_target(m.topic).empty()) {
-    forwarded = std::string(props.forwarded);
-    mqtt::append_user_property({mqtt::message::encoded_route_key.substr(3), m.topic}, forwarded);
-    props.forwarded = forwarded;
-  }
   props.message_expiry_interval = m.expiry_s;
   return mqtt::message::make({shown, m.payload, std::min<uint8_t>(m.qos, 2),
                               m.retain && node_.limits().retain_available(), props,
@@ -136,7 +131,6 @@ void ingress::route(rules::inject& in, const caf::typed_response_promise<rules::
     }
     publish_item item{std::move(msg), slot++, std::move(route)};
     r.omit_control_properties(item);
-    router::give_lifetime(node_, item);  // now, because the report knows the message by its address
     if (from.report) from.report->add(item.msg, item.slot);
     r.add(node_, std::move(item));
   }

@@ -3,19 +3,14 @@
 #include "base/wall_clock.hpp"
 #include "broker/mqtt/control_characters.hpp"
 #include "broker/operate/history/observer.hpp"
-#include "broker/routing/queues/directory.hpp"
 
 namespace dunlin {
 
 core::store_space routing_context::disk_space() const {
   if (!queues || in_force().has_queue_cap()) return {};
-  const uint64_t used = disk->count().waiting_bytes.load(std::memory_order_relaxed);
-  const uint64_t most = disk->space_max();
-  // A store without room has no part to keep for groups. It refuses messages, which loses none.
-  const bool is_full = used + core::store_space::short_queue_bytes > most;
-  return {.used = {disk->count().waiting.load(std::memory_order_relaxed), used},
-          .limit = {core::unlimited.messages, most},
-          .reserved_bytes = is_full ? used : queues->declared_bytes()};
+  return {.used = {disk->count().waiting.load(std::memory_order_relaxed),
+                   disk->count().waiting_bytes.load(std::memory_order_relaxed)},
+          .limit = {core::unlimited.messages, disk->space_max()}};
 }
 
 void node_context::put(settings s) {

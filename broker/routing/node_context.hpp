@@ -102,8 +102,8 @@ struct routing_context : present_settings, node_topology {
   operate::share_drops share_drops;
   operate::observer* observer = nullptr;  // null unless history or OpenTelemetry is on
   // Whether the author of a delayed message may still publish it. Logs a denial.
-  std::function<core::author_verdict(core::delayed::entry&, uint64_t now_ms)> check_delayed =
-      [](core::delayed::entry&, uint64_t) { return core::author_verdict::publish; };
+  std::function<core::author_verdict(const core::delayed::entry&, uint64_t now_ms)> check_delayed =
+      [](const core::delayed::entry&, uint64_t) { return core::author_verdict::publish; };
   std::atomic<uint64_t> rights_version{0};  // rises when a reload may have changed the roles
   // Of all shards. They change often, so they share no cache line with other members.
   struct alignas(64) retained_totals {

@@ -1,7 +1,5 @@
 #include "broker/routing/outbox.hpp"
 
-#include <absl/container/flat_hash_set.h>
-
 #include <iterator>
 
 #include "broker/routing/admission/admission.hpp"
@@ -111,53 +109,6 @@ void outbox::report_to(const std::shared_ptr<delivery_report>& report) {
     report->note_all_taken();
 }
 
-// Whether the queue may have used its share of the store when the pending messages arrive. It has
-// a wide margin, because other queues grow meanwhile.
-bool outbox::may_drop(const session_target& t, uint64_t message_bytes) const {
-  constexpr uint64_t short_bytes = 512 << 10;  // such a queue is within its capacity
-  const uint64_t coming =
-      (t.status->arriving.load(std::memory_order_relaxed) + t.pending.size()) * message_bytes;
-  const uint64_t bytes =
-      (uint64_t{1} << t.status->length_bits.load(std::memory_order_relaxed)) + coming;
-  if (!t.queue || bytes < std::min(short_bytes, node_.disk->queue_bytes_max() / 2)) return false;
-  core::store_space space = node_.disk_space();
-  space.used.bytes += space.used.bytes / 8 + coming;
-  return space.has_long_queues() && !space.takes({0, bytes});
-}
-
-// The publisher waits for the receivers' report only where all of them may drop a message. So a
-// full session slows no message that has another receiver.
-void outbox::report_drops(batch_end& b, std::span<const publish_item> items) {
-  uint64_t largest = 0;
-  for (const publish_item& i : items) largest = std::max<uint64_t>(largest, i.msg->footprint());
-  std::vector<session_target*> full;
-  for (session_target* t : sessions_)
-    if (may_drop(*t, largest)) full.push_back(t);
-  if (full.empty()) [[likely]]
-    return;
-  absl::flat_hash_map<const mqtt::message*, bool> is_safe;
-  auto next_full = full.begin();
-  for (const session_target* t : sessions_) {
-    const bool is_full = next_full != full.end() && *next_full == t;
-    if (is_full) ++next_full;
-    for (const core::delivery& d : std::span(t->pending).subspan(t->finished))
-      is_safe[d.msg.get()] |= !is_full || !d.stored;
-  }
-  absl::flat_hash_set<uint32_t> of_rules;
-  for (const relay* r : relays_) of_rules.insert(r->slots().begin(), r->slots().end());
-  std::shared_ptr<delivery_report> report;
-  for (const publish_item& i : items) {
-    const auto found = is_safe.find(i.msg.get());
-    if (found == is_safe.end() || found->second || !i.is_awaited() || i.msg->retain() ||
-        i.skips_rules || of_rules.contains(i.slot))
-      continue;
-    if (!report) report = std::make_shared<delivery_report>(owner_, b.add_obligation());
-    report->add(i.msg, i.slot);
-  }
-  if (report)
-    for (session_target* t : full) t->reports.push_back(report);
-}
-
 void outbox::end_batch(const caf::strong_actor_ptr& publisher, uint32_t read,
                        std::vector<core::refusal> refusals, std::span<const publish_item> items,
                        uint64_t read_ns) {
@@ -165,9 +116,6 @@ void outbox::end_batch(const caf::strong_actor_ptr& publisher, uint32_t read,
   b.report_.swap(report_);
   b.may_wait_ = std::exchange(may_wait_, false);
   to_store_.end_batch(b, items);
-  // Only the store has added an obligation so far.
-  if (std::exchange(hears_of_drops_, false) && b.id_ && node_.queues && !behind_chunks_)
-    report_drops(b, items);
   if (read_ns)
     for (session_target* t : sessions_) t->read_ns = read_ns;
   if (std::exchange(behind_chunks_, false) ||
@@ -269,7 +217,7 @@ void outbox::session_drained(const receiver_status* status) {
 void outbox::on(const drained& d) {
   if (d.receiver) return session_drained(d.receiver);
   waiting_.at(d.obligation).answer.was_paced |= d.has_waited;
-  obligation_met(d.obligation, d.refusals);
+  obligation_met(d.obligation);
 }
 
 // -- sending ------------------------------------------------------------------

@@ -108,8 +108,6 @@ class relay : public destination {
   virtual ~relay() = default;
   virtual void end_batch(batch_end& b) = 0;
   virtual void send() = 0;
-  // Of the messages that a rule has got from the present batch.
-  virtual std::span<const uint32_t> slots() const { return {}; }
 
  private:
   friend class outbox;
@@ -179,7 +177,6 @@ class outbox {
   void set_publisher(const core::publisher& from) {
     may_wait_ = from.was_idle;
     is_admitted_ = from.is_admitted;
-    hears_of_drops_ = from.hears_of_drops;
     source_ = from.source;
     publisher_queue_ = from.queue;
     if (from.report) [[unlikely]]
@@ -251,8 +248,6 @@ class outbox {
   }
 
   void report_to(const std::shared_ptr<delivery_report>& report);
-  bool may_drop(const session_target& t, uint64_t message_bytes) const;
-  void report_drops(batch_end& b, std::span<const publish_item> items);
   void end_batch_of(session_target& t, batch_end& b);
   bool holds_publishers(const session_target& t);
   void wait_for(session_target& t, uint64_t id, size_t count);
@@ -276,7 +271,6 @@ class outbox {
   std::shared_ptr<delivery_report> report_;  // of the present batch
   bool may_wait_ = false;                    // likewise
   bool is_admitted_ = false;                 // likewise
-  bool hears_of_drops_ = false;              // likewise
   uint32_t source_ = 0;                      // likewise
   uint64_t publisher_queue_ = 0;             // likewise
   std::vector<due> due_;

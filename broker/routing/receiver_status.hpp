@@ -30,7 +30,6 @@ struct receiver_status {
   std::atomic<bool> publishers_wait{false};  // somebody waits for `drained`
   std::atomic<bool> large_queue{false};      // much waits on the disk, which a move has to read
   std::atomic<bool> sets_rate{false};        // as in store::head
-  std::atomic<uint8_t> length_bits{0};       // a persistent queue has under 2^this bytes; 0: none
 
   bool is_stored() const { return queue.load(std::memory_order_relaxed) != 0; }
   bool is_full(uint32_t arriving_max) const {

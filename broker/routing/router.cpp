@@ -16,27 +16,10 @@ bool router::reaches_inboxes(const node_topology& n, std::string_view topic) {
 std::optional<char32_t> router::split_control_properties(publish_item& item) {
   const auto found = mqtt::find_control_property(item.msg->properties());
   if (auto copy = found ? mqtt::without_control_properties(*item.msg) : mqtt::message_ptr()) {
-    item.attachment = core::shared_text(item.msg->properties_without_route());
+    item.attachment = core::shared_text(item.msg->properties());
     item.msg = std::move(copy);
   }
   return found;
-}
-
-// A retained message is a state: a resumed session that missed it would never get it.
-void router::give_lifetime(const routing_context& n, publish_item& item) {
-  const mqtt::message& m = *item.msg;
-  if (m.retain() || item.delay_s != 0 || m.expires_ms() != mqtt::message::never) return;
-  for (const topic_lifetime& l : n.in_force().topics.lifetimes)
-    if (mqtt::matches(l.filter, item.routed_to())) {
-      item.msg = m.with_lifetime(net::reactor::current()->now_ms() + l.ms);
-      return;
-    }
-}
-
-void router::give_lifetimes(const routing_context& n, const core::publisher& from) {
-  if (from.what == core::publisher::kind::peer) return;  // the publisher's node has decided
-  for (const size_t to : touched_)
-    for (publish_item& item : batches_[to]) give_lifetime(n, item);
 }
 
 void router::report_omitted(const core::publisher& from) {

@@ -25,10 +25,7 @@ class router {
   // Gives the item a copy of its message without the properties that have a control character, if
   // there are any, and returns the first of those characters. Rules still get all properties.
   static std::optional<char32_t> split_control_properties(publish_item& item);
-  // Gives the item a copy of its message with the lifetime of its topic (topics.lifetimes), if it
-  // has one. It is part of send_all().
-  static void give_lifetime(const routing_context& n, publish_item& item);
-  // Calls split_control_properties(), and reports it with the next send_all(). Part of add().
+  // Does that, and reports it with the next send_all(). It is part of add().
   void omit_control_properties(publish_item& item) {
     if (item.msg->properties().empty() || item.delay_s != 0) return;
     if (const auto c = split_control_properties(item)) omitted_.push_back(*c);
@@ -71,11 +68,9 @@ class router {
   // Sends every batch, and returns their number. `sender` is the actor that gets the answers.
   // `read_ns`: as in publish_batch.
   template <class Sender>
-  uint32_t send_all(Sender& sender, const routing_context& n, uint32_t read,
+  uint32_t send_all(Sender& sender, const node_topology& n, uint32_t read,
                     const core::publisher& from, uint64_t read_ns = 0) {
     uint32_t sent = batches();
-    if (sent > 0 && !n.in_force().topics.lifetimes.empty()) [[unlikely]]
-      give_lifetimes(n, from);
     std::shared_ptr<const core::route_table> routes;
     // What comes from another node is in the inboxes already.
     const bool to_inboxes = n.inboxes && from.what != core::publisher::kind::peer &&
@@ -117,7 +112,7 @@ class router {
     return sent;
   }
   // The same when nobody waits for the answers.
-  void send_unanswered(const routing_context& n, const core::publisher& from) {
+  void send_unanswered(const node_topology& n, const core::publisher& from) {
     nobody sender;
     send_all(sender, n, 0, from);
   }
@@ -138,7 +133,6 @@ class router {
   // Copies the items that may have stored subscribers, or whose acknowledgement needs the lease,
   // to for_inboxes_. False: there are none.
   bool select_for_inboxes(const node_topology& n);
-  void give_lifetimes(const routing_context& n, const core::publisher& from);
   void copy_if_ordered(const node_topology& n, publish_item& item);
   void report_omitted(const core::publisher& from);
 

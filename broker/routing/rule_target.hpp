@@ -34,7 +34,6 @@ class rule_target final : public relay {
   void add(const rules::device_message& m, uint32_t slot, bool must_be_written);
   void end_batch(batch_end& b) override;
   void send() override;
-  std::span<const uint32_t> slots() const override { return slots_; }
   // No more messages come. Drops the reference to the rule, so that a removed rule can end.
   void unbind() { who_ = nullptr; }
   bool has_open_requests() const { return !open_.empty(); }

@@ -266,8 +266,6 @@ void shard::publish(publish_batch& b, const caf::strong_actor_ptr& from) {
   }
   if (last_.is_noted) [[unlikely]]
     note_topic(item, from, taken, refusals);
-  if (item.for_inboxes && from.hears_of_drops && has_receiver_outside_inboxes(from)) [[unlikely]]
-    item.msg->note_other_receiver();
   const bool for_all = item.msg->retain() && kept;
   if (leaves && for_all && retained_.fence().withhold(item)) [[unlikely]] {
     if (!taken && !peers_->none()) return;
@@ -291,20 +289,6 @@ void shard::publish(publish_batch& b, const caf::strong_actor_ptr& from) {
   }
   if (item.msg->retain() && !feeds_.empty()) [[unlikely]]
     tell_feeds(item, from);
-}
-
-// Of a QoS 1 or 2 message to the last topic.
-[[gnu::noinline]] bool shard::has_receiver_outside_inboxes(const core::publisher& from) {
-  const auto uses_inbox = [this](const entry& e) {
-    if (e.to->what == destination::kind::session)
-      return static_cast<session_target&>(*e.to).has_inbox && e.options.qos > 0;
-    if (e.to->what != destination::kind::shared_group || !batch_routes_) return false;
-    const auto& g = static_cast<group&>(*e.to);
-    return batch_routes_->has_group(g.name.view(), g.filter.view());
-  };
-  return !last_.direct_peers.empty() || std::ranges::any_of(last_.entries, [&](const entry& e) {
-    return !uses_inbox(e) && takes(e, from);
-  });
 }
 
 // Every shard has the filters of all rules.
@@ -377,7 +361,6 @@ void shard::publish_delayed() {
     publish_item item{std::move(e.msg), core::incoming::no_slot, {}};
     if (const auto c = router::split_control_properties(item))
       report_control_character(home(), e.publisher, *c, character_place::property);
-    router::give_lifetime(node_, item);
     if (node_topology::p2p_target(item.msg->topic()).empty()) {
       publish_one(item, e.publisher, 1, nobody_waits);
     } else {
@@ -425,14 +408,10 @@ void shard::subscribe(const subscribe_to& s) {
 // Answers the session when the other nodes know the subscription, which may have ended by then. Its
 // retained messages follow.
 void shard::confirm(const subscribe_to& s) {
-  const bool has_feed = s.send_retained && s.group.empty() &&
-                        retained_.messages().may_match(s.filter.view()) &&
-                        index_.contains(s.filter.view(), outbox_.find(s.status));
-  if (s.reply)
-    send(s.who,
-         subscribed{s.reply, has_feed ? subscribed::feed::begins : subscribed::feed::unchanged,
-                    static_cast<uint16_t>(home().index())});
-  if (!has_feed) return;
+  if (s.reply) send(s.who, subscribed{s.reply});
+  if (!s.send_retained || !s.group.empty() || !retained_.messages().may_match(s.filter.view()))
+    return;
+  if (!index_.contains(s.filter.view(), outbox_.find(s.status))) return;
   feeds_.add(s.status, {s.filter, {s.options.qos, s.id}});
   next_page_.ask();
 }
@@ -547,9 +526,7 @@ void shard::unsubscribe(unsubscribe_from& u) {
       index_.remove(u.filter.view(), t);
       --t->uses;
     }
-    const bool had_jobs = feeds_.has_jobs(u.status);
     feeds_.stop(u.status, u.filter.view());
-    if (had_jobs && !feeds_.has_jobs(u.status)) end_feed(*t);
   } else if (group* g = groups_.find(u.group, u.filter)) {
     group::member* m = g->find(u.status);
     if (m && m->is_withheld != u.is_withheld) m = nullptr;

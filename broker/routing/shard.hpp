@@ -125,7 +125,6 @@ class shard : public pinned<shard_actor::base> {
   static bool takes(const entry& e, const core::publisher& from);
   void route(const entry& e, const publish_item& item, const core::publisher& from,
              size_t expected);
-  bool has_receiver_outside_inboxes(const core::publisher& from);
   void publish_to_rules(const publish_item& item, const core::publisher& from);
   void route_to_rule(rule_target& r, const publish_item& item, const core::publisher& from);
   void route_to_group(group& g, const publish_item& item, const core::publisher& from,
@@ -162,7 +161,6 @@ class shard : public pinned<shard_actor::base> {
   // -- retained messages (shard_retained.cpp) --
   void tell_feeds(const publish_item& item, const core::publisher& from);
   void feed();
-  void end_feed(const session_target& t);
   void on(const got_late& g);
   void on(const read_retained& r);
   // `only`: null: for all sessions.

@@ -58,14 +58,9 @@ void shard::feed() {
     messages -= asked - b.messages;
     topics = b.topics > 0 ? b.topics - 1 : 0;
     if (t) outbox_.send_pending(*t, page.number, home().index());
-    if (const session_target* to = page.is_last ? outbox_.find(page.to) : nullptr) end_feed(*to);
   }
   retained_.count();  // messages that have expired were dropped
   if (feeds_.runnable()) next_page_.ask();
-}
-
-void shard::end_feed(const session_target& t) {
-  send(t.who, subscribed{{}, subscribed::feed::ends, static_cast<uint16_t>(home().index())});
 }
 
 void shard::on(const read_retained& r) {
@@ -115,14 +110,8 @@ void shard::repeat_retained(const std::vector<std::string>& topics, const destin
 core::retained::progress shard::collect_retained(
     std::string_view filter, std::string_view from, core::retained::budget& b,
     const std::function<void(const mqtt::message&)>& f) {
-  core::retained& all = retained_.to_search();
-  const auto take = [&](const mqtt::message_ptr& m) { f(*m); };
-  const auto take_any = [&](const mqtt::message_ptr& m) {
-    take(m);
-    return --b.messages > 0;
-  };
-  const auto at = filter.empty() ? all.for_each(from, b.topics, home().now_ms(), take_any)
-                                 : all.collect(filter, from, b, home().now_ms(), take);
+  const auto at = retained_.to_search().collect(filter, from, b, home().now_ms(),
+                                                [&](const mqtt::message_ptr& m) { f(*m); });
   retained_.count();  // messages that have expired were dropped
   return at;
 }

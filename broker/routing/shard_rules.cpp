@@ -36,8 +36,7 @@ void shard::route_to_rule(rule_target& r, const publish_item& item, const core::
   d.qos = m.qos();
   d.retain = m.retain();
   d.born_ms = batch_ms_;
-  if (m.expires_ms() != mqtt::message::never && !m.has_lifetime())
-    d.expiry_s = m.remaining_expiry_s(home().now_ms());
+  if (m.expires_ms() != mqtt::message::never) d.expiry_s = m.remaining_expiry_s(home().now_ms());
   if (const std::string_view all = item.properties_for_rules(); !all.empty()) {
     const auto props = mqtt::parse_forwarded(all);
     if (props.content_type) d.content_type = *props.content_type;

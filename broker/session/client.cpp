@@ -98,7 +98,7 @@ void client::disconnect(departure how, reason code) {
            !session_.hook()->defers_close())
     session_.connection()->close();
   promised_ = nullptr;
-  waits_for_answers_ = has_commands_ = awaits_retained_ = false;
+  waits_for_answers_ = has_commands_ = false;
   extras_.reset();
   session_.state().to_client.set_gate(nullptr);
   login_.reset();
@@ -132,7 +132,6 @@ void client::on_closed() {
 void client::on_drained() {
   session_.deliveries().pump();
   session_.deliveries().update_flow();
-  check_own_copies();
   if (output()) output()->release_reading();
   session_.end_call();
 }
@@ -289,7 +288,6 @@ void client::end_read(read_acks& acks, size_t bytes, uint64_t began_ns, bool was
   if (batches == 0) send_acks();
   if (session_.connection() && !may_read_on()) wait_for_answers();
   if (session_.connection() && rate_) rate_->end_read();
-  check_own_copies();
   check_identifiers();
   if (!session_.connection() || session_.connection()->unsent() == 0) return;
   session_.connection()->changed();
@@ -378,8 +376,8 @@ inline bool client::on_publish(const mqtt::frame& f) {
   if (is_error(r)) [[unlikely]]
     return refuse(p, r);
   auto msg = mqtt::message::make(p, session_.home().now_ms());
-  if (has_commands_ || awaits_retained_) [[unlikely]]
-    note_publish(given_topic, msg);
+  if (has_commands_) [[unlikely]]
+    command_link::of(session_)->on_publish(given_topic, msg);
   if (p.qos && !session_.state().subscriptions().empty())
     session_.deliveries().note_published(p.topic);
   if (may_hold_ || sessions_have_it) [[unlikely]]
@@ -399,11 +397,6 @@ inline bool client::on_publish(const mqtt::frame& f) {
   else
     to.add(session_.node(), std::move(msg), slot, repeats);
   return true;
-}
-
-void client::note_publish(std::string_view given_topic, const mqtt::message_ptr& msg) {
-  if (has_commands_) command_link::of(session_)->on_publish(given_topic, msg);
-  if (awaits_retained_) use_own_copies().note_published(msg->topic());
 }
 
 // The client has sent a message to the node itself.
@@ -478,7 +471,6 @@ void client::send_batches(uint64_t read_ns, bool was_idle) {
   core::publisher from = session_.publisher();
   from.was_idle = was_idle;
   from.is_admitted = true;
-  from.hears_of_drops = is_v5(session_);
   from.queue = session_.status().queue.load(std::memory_order_relaxed);
   if (user_is_checked_ && session_.node().rules_want_user_names.load(std::memory_order_relaxed))
     from.user_name = session_.state().shared_user_name();

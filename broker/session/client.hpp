@@ -17,7 +17,6 @@
 #include "broker/session/output_watch.hpp"
 #include "broker/session/publisher/read_ahead.hpp"
 #include "broker/session/publisher/read_rate.hpp"
-#include "broker/session/subscriber/own_copies.hpp"
 #include "broker/session/subscriber/subscription_packets.hpp"
 #include "net/connection.hpp"
 
@@ -83,22 +82,6 @@ class client final : public net::consumer {
   // Ends the connection with DISCONNECT. Returns false, so that a packet's handler can return it.
   bool fail(mqtt::reason code, std::string_view why);
 
-  // -- topics.auto_subscribe --
-  // With PostgreSQL, the CONNACK stays in the output until the subscriptions are effective.
-  void subscribe_automatically();
-  bool release_connack();  // false: it was not held
-
-  // -- its own messages, from a SUBSCRIBE until the retained messages are sent --
-  void note_subscribe() { awaits_retained_ = true; }
-  void note_feed(const subscribed& s);
-  // Null: nothing has to wait.
-  dunlin::own_copies* own_copies() const { return extras_ ? extras_->own.get() : nullptr; }
-  // After anything that may have ended that wait.
-  void check_own_copies() {
-    if (awaits_retained_) [[unlikely]]
-      release_own_copies_if_due();
-  }
-
   // -- for its parts --
   bool has_commands() const { return has_commands_; }
   bool is_bridge() const { return is_bridge_; }
@@ -135,7 +118,6 @@ class client final : public net::consumer {
   struct extras {
     core::client_aliases aliases;
     std::unique_ptr<output_watch> output;  // null: its output never had to wait
-    std::unique_ptr<dunlin::own_copies> own;
   };
   extras& use_extras() {
     if (!extras_) extras_ = std::make_unique<extras>();
@@ -146,9 +128,6 @@ class client final : public net::consumer {
     if (!output()) use_extras().output = std::make_unique<output_watch>(*this);
     return *output();
   }
-
-  dunlin::own_copies& use_own_copies();
-  void release_own_copies_if_due();
 
   bool may_read_on() const;
   void wait_for_answers();
@@ -169,7 +148,6 @@ class client final : public net::consumer {
   // `bytes` begin with the packet.
   void on_malformed(const mqtt::malformed& m, std::string_view bytes);
   bool on_publish(const mqtt::frame& f);
-  [[gnu::noinline]] void note_publish(std::string_view given_topic, const mqtt::message_ptr& msg);
   bool is_allowed(mqtt::publish& p);
   bool refuse(const mqtt::publish& p, mqtt::reason r);
   bool took_command(const mqtt::publish& p);
@@ -190,8 +168,6 @@ class client final : public net::consumer {
   bool has_subscription_ids_ : 1 = true;
   bool waits_for_answers_ : 1 = false;  // the socket is not read until batches are answered
   bool may_hold_ : 1 = false;           // in the present read, messages may have to wait
-  bool awaits_retained_ : 1 = false;
-  bool holds_connack_ : 1 = false;
   uint16_t keep_alive_s_ = 0;
   uint16_t batches_sent_ = 0;  // of the present read
   uint64_t last_packet_ms_ : 48 = 0;

@@ -4,7 +4,6 @@
 
 #include <cstdint>
 #include <string_view>
-#include <vector>
 
 #include "broker/session/base.hpp"
 #include "broker/session/subscriber/deliveries.hpp"
@@ -30,8 +29,6 @@ class client_host : public session_base {
   virtual client& client_side() = 0;
   // Ends the connection, if there is one.
   virtual void disconnect(departure how, mqtt::reason code, std::string_view why) = 0;
-  // Messages that own_copies has held.
-  virtual void take_back(std::vector<core::delivery> held) = 0;
   virtual void wake_at(uint64_t ms) = 0;  // sets the session's one timer
 };
 

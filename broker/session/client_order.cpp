@@ -1,5 +1,4 @@
-// The client's packets that wait: for earlier ones (core/packet_order.hpp), or for admission. Also
-// the packets to the client that wait for its subscriptions.
+// The client's packets that wait: for earlier ones (core/packet_order.hpp), or for admission.
 #include <string>
 #include <utility>
 
@@ -84,43 +83,6 @@ void client::resume_held() {
     on_closed();
   else if (was_stopped)
     resume_reading();
-}
-
-// -- behind its subscriptions -------------------------------------------------
-
-// A session has an order() where its subscriptions take effect only later.
-void client::subscribe_automatically() {
-  holds_connack_ = subscriptions_.subscribe_automatically(*this, order() != nullptr);
-  if (holds_connack_) session_.connection()->hold_output_from(0);
-}
-
-bool client::release_connack() {
-  if (!holds_connack_) return false;
-  holds_connack_ = false;
-  session_.connection()->hold_output_from(net::output_buffer::no_hold);
-  return true;
-}
-
-own_copies& client::use_own_copies() {
-  if (!own_copies()) use_extras().own = std::make_unique<dunlin::own_copies>();
-  return *own_copies();
-}
-
-void client::note_feed(const subscribed& s) {
-  if (awaits_retained_) use_own_copies().note_feed(s.shard, s.retained == subscribed::feed::begins);
-}
-
-void client::release_own_copies_if_due() {
-  const dunlin::own_copies* own = own_copies();
-  const bool waits = !subscriptions_.empty() || (own && own->has_feeds()) ||
-                     session_.state().to_client.has_queued_copies() ||
-                     (session_.hook() && session_.hook()->sends_retained());
-  if (waits && !(own && own->is_full())) return;
-  awaits_retained_ = false;
-  if (!own) return;
-  const auto ended = std::move(extras_->own);
-  if (!extras_->output && extras_->aliases.empty()) extras_.reset();
-  session_.take_back(ended->take_held());
 }
 
 // -- admission ----------------------------------------------------------------

@@ -24,8 +24,6 @@ class session_hook {
   // May remove deliveries. True: the hook has taken all of them.
   virtual bool intercept(deliver&) { return false; }
   virtual void delivered() {}
-  // True: the hook has retained messages for new subscriptions that are not sent yet.
-  virtual bool sends_retained() const { return false; }
   // The client of a session with shared subscriptions can take more or fewer messages.
   virtual void window_changed() {}
   // A PUBREC has come, and its response is not yet in the output.
@@ -60,8 +58,6 @@ class session_hook {
   // -- the session's life --
   // Rises with each connection of the client, on whatever node; 0: there is no such number.
   virtual int64_t claim_number() const { return 0; }
-  // The connection was lost while its CONNACK waited for the automatic subscriptions.
-  virtual void connack_lost() {}
   // The client has sent a normal DISCONNECT. True: the hook closes the connection later.
   virtual bool defers_close() { return false; }
   // Between these two calls the session must not go to another node. Several pairs may overlap.

@@ -14,14 +14,11 @@
 #include "broker/session/connect/changed_rights.hpp"
 #include "broker/session/connect/foreign_session.hpp"
 #include "broker/session/connect/handshake.hpp"
-#include "broker/session/connect/suspensions.hpp"
-#include "broker/session/connect/unwanted_messages.hpp"
 #include "broker/session/observe/events.hpp"
 #include "broker/session/observe/presence.hpp"
 #include "broker/session/observe/user_index.hpp"
 #include "broker/session/ownership/wills.hpp"
 #include "broker/session/replies.hpp"
-#include "broker/session/subscriber/backlog_census.hpp"
 #include "broker/session/subscriber/expiry_sweep.hpp"
 #include "broker/session/subscriber/group_loans.hpp"
 #include "broker/session/subscriber/shared_return.hpp"
@@ -181,18 +178,9 @@ caf::invoke_message_result session::consume(caf::mailbox_element& m) {
 }
 
 void session::take(deliver& d) {
-  if (own_copies* own = client_.own_copies(); own && !past_.include(d)) [[unlikely]]
-    status_.arriving.fetch_sub(own->hold(d));
   if (hook_ && hook_->intercept(d)) return;
   deliveries_.receive(d, phase_ == phase::forgotten);
   if (hook_) hook_->delivered();
-}
-
-void session::take_back(std::vector<core::delivery> held) {
-  if (held.empty()) return;
-  status_.arriving.fetch_add(static_cast<uint32_t>(held.size()));
-  deliver d{std::move(held)};
-  take(d);
 }
 
 void session::take(accepted& a) {
@@ -210,11 +198,9 @@ void session::take(accepted& a) {
 }
 
 void session::on(subscribed& s) {
-  if (s.retained != subscribed::feed::unchanged) client_.note_feed(s);
   switch (s.to.who) {
     case reply_to::part::client:
-      client_.shard_answered(s.to.request);
-      return client_.check_own_copies();  // before the next message, which then need not wait
+      return client_.shard_answered(s.to.request);
     case reply_to::part::hook:
       if (hook_) hook_->replied(s.to.request);
       return;
@@ -355,10 +341,10 @@ void session::start_traffic(const connect_request& r, bool present, bool discard
   // Neither a resumed queue nor {parent}/p2p/... has been checked against these permissions.
   if (login* l = client_.login(); l && (!discarded || (r.role && r.role->is_confined())))
     l->check_deliveries();
-  if (!discarded) suspensions(client_).begin();
+  if (!discarded) begin_withholding(*this, client_);
   deliveries_.connect(r);
   announce_member(*this);
-  client_.subscribe_automatically();
+  auto_subscribe(*this);
   if (node_.commands) command_link::connect(*this, present);
   if (trace_) trace_->sent();
   client_.start_reading();
@@ -376,7 +362,6 @@ void session::disconnect(departure how, reason code, std::string_view why) {
   const bool is_sent_away = node_.draining.load() || code == reason::use_another_server;
   client_.end_holding(!is_sent_away, how == departure::taken_over);
   if (trace_) trace_->sent();
-  if (client_.release_connack() && how == departure::lost) hook_->connack_lost();
   connection()->discard_held_output();
   auto& counters = home().count();
   if (how == departure::by_server || how == departure::taken_over) {
@@ -398,8 +383,6 @@ void session::disconnect(departure how, reason code, std::string_view why) {
   report_presence(*this, rules::client_event_kind::tcpclean);
   const auto withheld = client_.login() ? client_.login()->take_withheld() : nullptr;
   if (withheld) withheld->take_queued();
-  std::vector<core::delivery> held;
-  if (own_copies* own = client_.own_copies()) held = own->take_held();
   client_.disconnect(how, code);
   connection_ = nullptr;
   state_.disconnected(home().now_ms());
@@ -407,7 +390,6 @@ void session::disconnect(departure how, reason code, std::string_view why) {
   timer_.cancel();
   deliveries_.disconnect();
   if (withheld) withheld->return_to_queue();
-  take_back(std::move(held));
   state_.from_client.disconnect();
   // With any other code the client wants its will published [MQTT-3.1.2-10, 3.14.4-3].
   if (how == departure::by_client && code == reason::success) drop_will(*this);
@@ -513,7 +495,6 @@ uint32_t session::begin_with(core::session_copy& c, reply_to reply) {
   home().count().subscriptions.add(core::restore(state_, c, home().now_ms()));
   user_index::add(*this);
   expiry_sweep::watch_queue(*this);
-  backlog_census::note(*this);
   if (is_new_here) storage().head_changed(*this);
   return subscribes ? subscribe_again(*this, reply) : 0;
 }

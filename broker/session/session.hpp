@@ -16,7 +16,6 @@
 
 #include <memory>
 #include <string_view>
-#include <vector>
 
 #include "broker/core/session_copy.hpp"
 #include "broker/routing/actors.hpp"
@@ -36,7 +35,6 @@ class session final : public client_host {
   // -- its parts --
   // Messages for the client.
   void take(deliver& d);
-  void take_back(std::vector<core::delivery> held) override;
   // The response to a batch of the client's messages.
   void take(accepted& a);
   dunlin::deliveries& deliveries() override { return deliveries_; }
@@ -76,7 +74,6 @@ class session final : public client_host {
 
  private:
   void handled() override {
-    client_.check_own_copies();
     client_.check_identifiers();
     end_call();
   }

@@ -165,27 +165,20 @@ spec:
       labels: {severity: warning}
       annotations:
         summary: "The queue of {{ $labels.receiver }} has used half of its room, or will be full within an hour."
-        runbook: "`dunlin status` shows how long it lasts. Start the receiver, make it faster, or give it more room."
+        runbook: "`dunlin status` shows how long it lasts. Start the receiver or make it faster, remove it, or give it more room."
     - alert: DunlinQueueFull
       expr: max by (namespace, job, receiver) (dunlin_backlog_warning{warning="full"}) == 1
       for: 30s
       labels: {severity: critical}
       annotations:
         summary: "The queue of {{ $labels.receiver }} is full, and drops or refuses messages."
-        runbook: "Start the receiver, make it faster, or give it more room."
+        runbook: "Start the receiver or make it faster, remove it, or give it more room."
     - alert: DunlinBacklogExpires
       expr: max by (namespace, job, kind, receiver) (dunlin_backlog_warning{warning="expiring"}) == 1
       labels: {severity: warning}
       annotations:
         summary: "The messages of the {{ $labels.kind }} {{ $labels.receiver }} have waited for half of the time after which they are deleted."
         runbook: "`dunlin status` shows the deadline. Start the receiver before it."
-    - alert: DunlinQueuesAtRisk
-      expr: max by (namespace, job) (dunlin_queues_at_risk) > 0
-      for: 1m
-      labels: {severity: info}
-      annotations:
-        summary: "{{ $value | humanize }} short queues are filling up or will expire."
-        runbook: "Abandoned devices cause this. Check in `dunlin status` that no backend is among them."
     - alert: DunlinShareWithoutMembers
       expr: >-
         max by (namespace, job, share) (dunlin_share_queued_messages + dunlin_share_held_messages) > 0
@@ -299,7 +292,7 @@ spec:
       expr: increase(dunlin_rule_dropped_total[10m]) > 0
       labels: {severity: warning}
       annotations:
-        summary: "The rule {{ $labels.rule }} at {{ or $labels.pod $labels.instance }} has dropped {{ $value | humanize }} messages for lack of room."
+        summary: "The rule {{ $labels.rule }} at {{ or $labels.pod $labels.instance }} has dropped {{ $value | humanize }} messages, because its spool is full."
         runbook: "Its backend misses those messages. Resume the rule, fix its backend, or raise its spool_bytes_max."
     - alert: DunlinRuleFails
       expr: dunlin_rule_state{state=~"misconfigured|stopped|unresponsive"} == 1

@@ -52,7 +52,7 @@ std::optional<inbound_command> to_command(const queue_message& m, const proto::R
   queue_message copy = m;
   std::erase_if(copy.properties,
                 [](const property& p) { return p.first == "qoslevel" || p.first == "mqttRetain"; });
-  auto mapped = from_queue(std::move(copy), r, /*now_ms=*/m.born_ms);
+  auto mapped = from_queue(std::move(copy), r.topic(), /*now_ms=*/m.born_ms);
   if (auto* wrong = std::get_if<unmappable>(&mapped))
     c.fault = std::move(wrong->reason);
   else

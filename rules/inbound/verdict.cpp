@@ -92,7 +92,7 @@ void check_body(queue_message& m, const proto::Rule& r) {
   if (const auto mark = std::ranges::find(m.properties, unreadable_property, &property::first);
       mark != m.properties.end())
     m.unreadable = mark->second;
-  else if (!m.unreadable.empty() && (r.has_topic() || r.has_queue()))  // not a bridge
+  else if (!m.unreadable.empty() && !r.topic().empty())
     m.properties.emplace_back(unreadable_property, m.unreadable);
 }
 
@@ -104,7 +104,8 @@ sorted_batch sort_out(std::vector<queue_message> messages, const proto::Rule& r,
       continue;
     }
     check_body(m, r);
-    auto mapped = m.unreadable.empty() ? from_queue(m, r, now_ms) : unmappable{m.unreadable};
+    auto mapped =
+        m.unreadable.empty() ? from_queue(m, r.topic(), now_ms) : unmappable{m.unreadable};
     if (auto* fault = std::get_if<unmappable>(&mapped)) {
       auto receipt = receipt_for(m, r, failed_command::kind::invalid, fault->reason);
       b.failed.add_dead(std::move(receipt), std::move(m), r, std::move(fault->reason), now_ms);

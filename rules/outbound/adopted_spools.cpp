@@ -9,7 +9,6 @@ void add_counters(const rule_status& from, rule_status& to) {
   to.sent += from.sent;
   to.dead_letters += from.dead_letters;
   to.expired += from.expired;
-  to.dropped += from.dropped;
   to.damaged += from.damaged;
   to.omitted_properties += from.omitted_properties;
   if (from.last_error_ms <= to.last_error_ms) return;
@@ -53,7 +52,6 @@ void adopted_spools::handle(const progress& p) {
 void adopted_spools::change(const change_rule& c) {
   config_.options.rule = c.rule;
   config_.options.removed = c.removed;
-  config_.options.discards = c.discards;
   config_.options.limits = c.queue->limits();
   config_.queue = c.queue;
   for (auto& [number, d] : draining_) d.change(c);

@@ -57,7 +57,6 @@ struct outbound_options : batch_options {
   size_t unwritten_bytes_max = 64 << 20;  // taken and not yet on disk; over: ec::overloaded
   size_t entry_bytes_max = 1 << 20;       // stores that come together share an entry up to this
   bool removed = false;                   // as in change_rule
-  bool discards = false;                  // likewise
 
   bool keeps_order() const {
     return rule.order() == proto::Rule::DEVICE || limits.order == message_queue::ordering::total;

@@ -72,8 +72,6 @@ bool outbound_core::settle(request& r, const queue_result& result, instant now) 
   else if (!result.rejected.empty())
     note_refusals(result.rejected.size(), result.rejected.back().reason, now);
   counters_.expired += result.expired.size();
-  counters_.sent -= result.dropped;
-  counters_.dropped += result.dropped;
   std::vector<message_ref> open;
   for (size_t i = 0; i < fates.size(); ++i) {
     if (fates[i] == fate::open) open.push_back(r.messages[i]);

@@ -60,7 +60,6 @@ bool outbound_core::sending() const {
 
 // An expiry of 0 means "only at once", for which a second has to do.
 bool outbound_core::has_expired(const device_message& m, instant now) const {
-  if (options_.discards) return true;
   return options_.kind == record_kind::message && m.expiry_s &&
          expired(std::max(*m.expiry_s, 1u), m.born_ms, now.ms);
 }

@@ -60,7 +60,6 @@ void driver::change(const change_rule& c) {
   auto next = core_.options();
   next.rule = c.rule;
   next.removed = c.removed;
-  next.discards = c.discards;
   next.limits = c.queue->limits();
   next_queue_ = c.queue;
   core_.change(std::move(next), now());

@@ -4,7 +4,7 @@
 //
 //   postponed_writes p(20ms);
 //   p.note_store(count, overlaps, now);
-//   if (const auto due = p.try_postpone({.until_sent = wait}, now)) p.add(sequence, *due);
+//   if (const auto due = p.try_postpone(wait, is_quiet, now)) p.add(sequence, *due);
 //   if (now >= p.due()) { p.begin_writing(); spool->write_held(rule); }
 //   p.end_before(sequence + 1);  // the backend has confirmed the entry, or it is committed
 #pragma once

@@ -19,6 +19,7 @@ enum : size_t {
 };
 
 constexpr size_t receive_bytes_max = 4 << 20;  // one receive() gives no more, but for one message
+constexpr std::chrono::hours expiry_log_interval{1};
 
 // With an empty group: the topic's first message that is not removed.
 std::string group_key(std::string_view topic, std::string_view group) {
@@ -175,16 +176,14 @@ absl::Status embedded_store::make_room(const std::string& topic, topic_state& t,
   while (t.first < t.next && over()) {
     auto done = UINT64_MAX;  // every group has acknowledged the messages before it
     for (const auto& [name, g] : t.groups)
-      if (g.holds_back()) done = std::min(done, g.low);
+      if (holds_back(g)) done = std::min(done, g.low);
     // Some more than needed, so that it is not done for every message.
     auto some = std::max<uint64_t>(messages, (t.next - t.first) / 16);
     const uint64_t first = t.first, end = std::min({done, first + some, t.next});
-    if (done == UINT64_MAX) {
+    if (done == UINT64_MAX)
       drop_old(topic, t, end, now);  // what groups that are away have kept
-    } else if (end > first) {
-      retention_.count_unread(t, end);
-      drop_before(topic, t, end);
-    }
+    else if (end > first)
+      drop_counted(topic, t, end);
     if (t.first == first) return full(topic, t);
   }
   return absl::OkStatus();
@@ -205,11 +204,11 @@ void embedded_store::drop_before(const std::string& topic, topic_state& t, uint6
       t.bytes = t.bytes_total - decode_head(left.it->value().ToStringView()).bytes_before;
   }
   // RocksDB compacts a table with many single deletions at once, but none with only a range.
-  constexpr uint64_t single_deletions = 256;
-  if (bytes > 2 * t.bytes && db_.is_worth_a_flush(bytes - 2 * t.bytes)) {
+  constexpr uint64_t freed_bytes_min = 16 << 20, single_deletions = 256;
+  if (bytes >= 2 * t.bytes + freed_bytes_min) {
     for (uint64_t n = first; n < std::min(before, first + single_deletions); ++n)
       batch_.Delete(db_.family(messages_family), message_key(topic, n));
-    db_.flush_soon();
+    frees_much_ = true;
   }
   for (auto& [name, g] : t.groups) {
     if (g.low >= before) continue;
@@ -235,35 +234,50 @@ embedded_store::range embedded_store::iterate(std::string from, std::string to) 
 // --- cleaning up ---
 
 void embedded_store::clean_up(time_point now) {
+  const auto idle_since = now - std::chrono::seconds(limits_.group_expiry_s());
   for (auto& [topic, t] : topics_) {
-    drop_old(topic, t, retention_.first_kept(t), now);
+    uint64_t end = t.next;
+    for (const auto& [name, g] : t.groups)
+      if (keeps_unread(g)) end = std::min(end, g.low);
+    drop_old(topic, t, end, now);
     std::vector<std::string> forgotten;
     for (auto& [name, g] : t.groups) {
-      if (!g.away && retention_.is_idle(g, now)) put_away(topic, name, g);
-      if (retention_.forgets(t, g)) forgotten.push_back(name);
+      if (!g.away && g.used < idle_since) put_away(topic, name, g);
+      if (g.away && !keeps_unread(g) && is_new(t, g)) forgotten.push_back(name);
     }
     for (const auto& name : forgotten) remove_group(topic, name);
   }
   // Somebody asked for them once, but nobody has sent a message.
   std::erase_if(topics_,
                 [](const auto& t) { return t.second.next == 0 && t.second.groups.empty(); });
-  retention_.log_unread(now);
+  if (expired_unlogged_ == 0 || now < log_expired_after_) return;
+  log::warn("queue_messages_expired",
+            {{"count", std::exchange(expired_unlogged_, 0)},
+             {"hint",
+              "no backend has read them within embedded_queue.retention_s; GET /api/v1/queues "
+              "shows which topics have no reader"}});
+  log_expired_after_ = now + expiry_log_interval;
 }
 
 void embedded_store::drop_old(const std::string& topic, topic_state& t, uint64_t end,
                               time_point now) {
   if (t.first >= end) return;
+  const auto oldest_ms = clock_ms(now) - int64_t{1000} * limits_.retention_s();
   auto at = iterate(message_key(topic, t.first), message_key(topic, end));
   auto before = t.first;
-  for (; at.it->Valid(); at.it->Next()) {
-    const int64_t stored_ms = decode_head(at.it->value().ToStringView()).stored_ms;
-    if (!retention_.is_old(clock_ms(now) - stored_ms)) break;
+  for (; at.it->Valid() && decode_head(at.it->value().ToStringView()).stored_ms < oldest_ms;
+       at.it->Next()) {
     before = key_number(at.it->key().ToStringView()) + 1;
   }
   if (!at.it->status().ok())
     db_.read_error("cannot be read", at.it->status()).IgnoreError();  // it is repaired next
-  if (before == t.first) return;
-  retention_.count_unread(t, before);
+  if (before != t.first) drop_counted(topic, t, before);
+}
+
+void embedded_store::drop_counted(const std::string& topic, topic_state& t, uint64_t before) {
+  const auto lost = unread(t, before);
+  t.expired += lost;
+  expired_unlogged_ += lost;
   drop_before(topic, t, before);
 }
 
@@ -280,6 +294,11 @@ void embedded_store::put_away(const std::string& topic, const std::string& group
   g.by_time.clear();
   g.cursor = g.low;
   if (g.established) save(topic, group, g);
+}
+
+// Whether the group gets the same messages as one that comes for the first time.
+bool embedded_store::is_new(const topic_state& t, const group_state& g) {
+  return g.low <= t.first && g.acked.empty();
 }
 
 bool embedded_store::remove_group(const std::string& topic, const std::string& group) {
@@ -418,7 +437,7 @@ void embedded_store::deliver(const receive_request& what, group_state& g, delive
                              time_point now, queue_message& m) {
   const auto visible = now + what.invisible;
   m.receipt = receipts_.write(what.topic, what.group, d);
-  queue_group::delivery& out = g.out[d.sequence];
+  delivery& out = g.out[d.sequence];
   m.attempt = out.counted + 1;
   out = {visible, d.attempt, m.attempt, what.renews};
   g.by_time.emplace(visible, d.sequence);
@@ -488,6 +507,7 @@ absl::Status embedded_store::commit(bool durable) {
   if (auto s = db_.recover(); !s.ok()) return s;
   auto s = db_.write(batch_, durable);
   if (s.ok()) batch_.Clear();
+  if (s.ok() && std::exchange(frees_much_, false)) db_.begin_flush();
   return s;
 }
 

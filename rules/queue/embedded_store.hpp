@@ -12,6 +12,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -19,7 +20,6 @@
 #include "proto/config.pb.h"
 #include "rules/queue/message_queue.hpp"
 #include "rules/queue/receipts.hpp"
-#include "rules/queue/retention.hpp"
 #include "rules/queue/topic_status.hpp"
 #include "storage/database.hpp"
 
@@ -69,8 +69,37 @@ class embedded_store {
   bool faulty() const { return !db_.fault().ok(); }
 
  private:
-  using group_state = queue_group;
-  using topic_state = queue_topic;
+  struct delivery {
+    time_point visible;
+    uint32_t attempt = 0;  // names the delivery in its receipt
+    uint32_t counted = 0;  // the attempts that count toward attempts_max
+    // Of the call that took it. While that says so, the message stays invisible.
+    decltype(receive_request::renews) renews = {};
+  };
+  struct group_state {
+    uint64_t low = 0;                  // the first message that is not acknowledged
+    uint64_t cursor = 0;               // the first message that was never delivered
+    std::map<uint64_t, delivery> out;  // not acknowledged
+    std::set<std::pair<time_point, uint64_t>> by_time;  // of `out`
+    std::set<uint64_t> acked;                           // above low
+    // It has acknowledged a message. From then on it is on the disk, and it keeps messages.
+    bool established = false;
+    // It was not used for group_expiry_s. Nobody sees it, but when it comes back it goes on where
+    // it was.
+    bool away = false;
+    time_point used;       // when it last asked for messages
+    uint64_t damaged = 0;  // as in group_status
+  };
+  struct topic_state {
+    uint64_t first = 0, next = 0;
+    uint64_t bytes = 0, bytes_total = 0;  // kept; ever appended
+    uint64_t expired = 0;                 // as in topic_status
+    std::map<std::string, group_state, std::less<>> groups;
+    // A deleted topic keeps its numbering, or an old receipt could acknowledge a new message.
+    bool deleted = false;
+
+    bool exists() const { return !deleted || first < next || !groups.empty(); }
+  };
   struct taken {
     std::vector<queue_message> messages;
     size_t bytes = 0;
@@ -94,6 +123,14 @@ class embedded_store {
   absl::Status full(const std::string& topic, const topic_state& t) const;
   void drop_before(const std::string& topic, topic_state& t, uint64_t before);
   void drop_old(const std::string& topic, topic_state& t, uint64_t end, time_point now);
+  void drop_counted(const std::string& topic, topic_state& t, uint64_t before);  // if unread
+  uint64_t unread(const topic_state& t, uint64_t before) const;
+  // Whether the group's unread messages outlast the retention. A configured one has no exception.
+  bool keeps_unread(const group_state& g) const {
+    return g.established && !limits_.has_retention_s();
+  }
+  static bool holds_back(const group_state& g) { return g.established && !g.away; }
+  static bool is_new(const topic_state& t, const group_state& g);
   void put_away(const std::string& topic, const std::string& group, group_state& g);
 
   group_state& group_of(const std::string& topic, topic_state& t, const std::string& group,
@@ -111,15 +148,17 @@ class embedded_store {
   void save_low(const std::string& topic, const std::string& group, group_state& g);
 
   proto::EmbeddedQueue limits_;
-  retention retention_{limits_};
   storage::database db_;
   receipts receipts_;
   std::map<std::string, topic_state, std::less<>> topics_;
   rocksdb::WriteBatch batch_;
+  bool frees_much_ = false;  // the batch
   // The queue's clock goes on from the newest message and only while the node runs, so steps of the
   // wall clock make no message older.
   time_point opened_;
   int64_t opened_ms_ = 0;
+  time_point log_expired_after_;
+  uint64_t expired_unlogged_ = 0;
 };
 
 }  // namespace dunlin::rules

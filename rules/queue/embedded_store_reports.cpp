@@ -1,6 +1,5 @@
-// What the store tells of its topics: their state, and why a topic is full.
+// What the store tells of its topics: their state, what expired unread, and why a topic is full.
 #include <algorithm>
-#include <tuple>
 #include <utility>
 
 #include "rules/queue/embedded_store.hpp"
@@ -14,7 +13,7 @@ absl::Status embedded_store::full(const std::string& topic, const topic_state& t
   const std::pair<const std::string, group_state>* behind = nullptr;
   int groups = 0;
   for (const auto& g : t.groups) {
-    if (!g.second.holds_back()) continue;
+    if (!holds_back(g.second)) continue;
     ++groups;
     if (behind == nullptr || g.second.low < behind->second.low) behind = &g;
   }
@@ -31,6 +30,20 @@ absl::Status embedded_store::full(const std::string& topic, const topic_state& t
                         " --max 1000 --ack"));
 }
 
+// How many messages before this one are missing to the group that has acknowledged the fewest.
+uint64_t embedded_store::unread(const topic_state& t, uint64_t before) const {
+  uint64_t most = 0;
+  bool has_reader = false;
+  for (const auto& [name, g] : t.groups) {
+    if (!holds_back(g) && !keeps_unread(g)) continue;
+    has_reader = true;
+    const auto acked = std::distance(g.acked.begin(), g.acked.lower_bound(before));
+    const auto from = std::max(g.low, t.first);
+    if (from < before) most = std::max(most, before - from - static_cast<uint64_t>(acked));
+  }
+  return has_reader ? most : before - t.first;
+}
+
 std::vector<topic_status> embedded_store::describe(time_point now) const {
   std::vector<topic_status> all;
   for (const auto& [topic, t] : topics_) {
@@ -40,31 +53,24 @@ std::vector<topic_status> embedded_store::describe(time_point now) const {
     to.messages = t.next - t.first;
     to.bytes = t.bytes;
     to.expired = t.expired;
-    const auto last = std::ranges::min_element(t.groups, {}, [](const auto& g) {
-      return std::tuple(!g.second.established, g.second.low, g.second.away);
-    });
-    const bool has_group = last != t.groups.end() && last->second.established;
-    const bool has_reader =
-        std::ranges::any_of(t.groups, [](const auto& g) { return g.second.holds_back(); });
-    const auto [unread, age_ms] = backlog_of(topic, has_group ? last->first : "", now);
-    if (has_group && last->second.away && unread > 0) {
-      const uint64_t kept = t.next - std::max(last->second.low, t.first);
-      const auto left_of = [](uint64_t most, uint64_t used) { return most - std::min(most, used); };
-      to.expired_group = last->first;
-      to.room_messages = left_of(limits_.messages_max(), kept);
-      to.room_bytes = left_of(limits_.bytes_max(), t.bytes / to.messages * kept);
-    }
+    const auto is_behind = [](const auto& a, const auto& b) {
+      return std::pair(!holds_back(a.second), a.second.low) <
+             std::pair(!holds_back(b.second), b.second.low);
+    };
+    const auto last = std::ranges::min_element(t.groups, is_behind);
+    const bool has_reader = last != t.groups.end() && holds_back(last->second);
+    const auto [unread, age_ms] = backlog_of(topic, has_reader ? last->first : "", now);
     // Groups that are away lose their old messages when the topic is full.
     const bool fills =
         to.messages > limits_.messages_max() / 2 || to.bytes > limits_.bytes_max() / 2;
     const auto keeps = [&](const auto& g) {
-      return retention_.keeps_unread(g.second) && (has_reader || !fills);
+      return keeps_unread(g.second) && (has_reader || !fills);
     };
     to.retention_s = std::ranges::any_of(t.groups, keeps) ? 0 : limits_.retention_s();
     to.unread = unread;
     to.unread_age_s = static_cast<uint64_t>(std::max<int64_t>(age_ms, 0)) / 1000;
     for (const auto& [name, g] : t.groups)
-      if (!g.away || (retention_.keeps_unread(g) && g.low < t.next))
+      if (!g.away || (keeps_unread(g) && g.low < t.next))
         to.groups.push_back({.name = name,
                              .lag = t.next - g.low - g.acked.size(),
                              .delivered = g.out.size(),

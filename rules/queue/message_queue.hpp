@@ -87,8 +87,6 @@ struct queue_result {
   // send(), with outcome::retry or misconfigured: the messages that the backend has nevertheless.
   // The rule repeats only those that are in none of the three lists.
   std::vector<size_t> delivered = {};
-  // send(): how many of the messages that count as delivered the backend has dropped for good.
-  size_t dropped = 0;
   // send(), with outcome::retry: a smaller batch might have been answered in time.
   bool timed_out = false;
   // send(), with outcome::retry: a message of the batch may be the cause, as with HTTP 500.

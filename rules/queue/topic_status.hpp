@@ -25,9 +25,6 @@ struct topic_status {
   // Of the group that has acknowledged the fewest, or of all messages if no group reads the topic.
   uint64_t unread = 0, unread_age_s = 0;
   uint64_t retention_s = 0;  // 0: a group keeps the unread messages
-  // That group, if it has expired, and what the topic takes before it deletes the group's messages.
-  std::string expired_group;
-  uint64_t room_messages = 0, room_bytes = 0;
   std::vector<group_status> groups;
 };
 

@@ -49,17 +49,12 @@ class Disk:
         copy.replace(self.image)
         self.mount()
 
-    def take(self, size):
-        """Enlarges the file of full(), as far as possible."""
-        with open(self.root / "filler", "ab") as f, contextlib.suppress(OSError):
-            os.posix_fallocate(f.fileno(), os.fstat(f.fileno()).st_size, size)
-
     @contextlib.contextmanager
-    def full(self, name="filler"):
-        with open(self.root / name, "wb") as f:
+    def full(self):
+        with open(self.root / "filler", "wb") as f:
             for step in (16 << 20, 4096):
                 with contextlib.suppress(OSError):
                     while True:
                         os.posix_fallocate(f.fileno(), os.fstat(f.fileno()).st_size, step)
         yield
-        (self.root / name).unlink()
+        (self.root / "filler").unlink()

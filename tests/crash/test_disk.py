@@ -9,7 +9,6 @@ import shutil
 import time
 
 import pytest
-from kit.bursts import burst
 from kit.node import wait_until
 from kit.operator import dunlin
 from kit.slow import WAIT_S
@@ -83,65 +82,6 @@ def test_a_full_disk_loses_nothing_that_was_acknowledged(disk, make_node, reserv
     wanted = set(acknowledged)
     assert [m[:9] for m in take_queue(node, "late") if m in wanted] == [m[:9] for m in acknowledged]
     assert take_queue(node, "early") == []
-
-
-def leave_paged_queue(disk, make_node, size):
-    """Returns the node, and the payloads that wait for the session `backend`."""
-    limits, store = {"kept_memory_bytes": "4MiB"}, {"reserve_bytes": "48MiB"}
-    node = make_node({"node": {"data_dir": disk.data_dir}, "limits": limits, "store": store})
-    leave_queue(node, "backend", 0)
-    payloads = [os.urandom(size) for _ in range(16_000)]
-    burst(Wire.open(node.port, "fleet", 5), (("backend", p) for p in payloads))
-    wait_until(lambda: node.api.metrics()["dunlin_store_paged_messages", ()] > 15_000, what="pages")
-    return node, payloads
-
-
-def write_until_it_fails(disk, node):
-    """Subscriptions are stored on a full disk too, and use up what RocksDB has allocated ahead."""
-    s, numbers, topic = session(node, "filler"), itertools.count(1), "x" * 60_000
-
-    def has_failed():
-        freed = shutil.disk_usage(disk.root).free  # by a compaction, if no write has failed yet
-        if "sessions_not_stored" in node.log():
-            return True
-        disk.take(freed)
-        n = next(numbers)
-        s.send(subscribe(n, [(topic, n % 2)], 5))
-        return False
-
-    wait_until(has_failed, what="a failed write", every=0.01)
-
-
-def test_a_paged_queue_drains_while_no_write_succeeds(disk, make_node):
-    node, payloads = leave_paged_queue(disk, make_node, 10)
-    with disk.full():
-        write_until_it_fails(disk, node)
-        with disk.full("more"):  # what closing the files has freed
-            s = session(node, "backend")
-            assert [s.take().payload for _ in payloads] == payloads
-            s.ping()
-    wait_until(lambda: node.api.metrics()["dunlin_store_refuses", ()] == 0, what="it recovers")
-    assert take_queue(node, "backend") == []
-    node.kill9()
-    assert take_queue(node.start(), "backend") in ([], [b"end"])
-
-
-@pytest.mark.parametrize("how", ["drain", "end"])
-def test_a_backlog_that_goes_frees_a_disk_without_a_free_byte(disk, make_node, how):
-    node, payloads = leave_paged_queue(disk, make_node, 4000)
-    node.stop()  # so that no cleanup of the paged messages' originals frees space later
-    node.start()
-    with disk.full():
-        write_until_it_fails(disk, node)
-        if how == "drain":
-            s = session(node, "backend")
-            assert [s.take().payload for _ in payloads] == payloads
-        else:
-            # Until the database is open again, the end is in force but not confirmed.
-            assert node.api.call("DELETE", "/api/v1/clients/backend/session")[0] in (200, 504)
-        wait_until(lambda: shutil.disk_usage(disk.root).free > 60 << 20, what=node.log_tail)
-        wait_until(lambda: node.api.metrics()["dunlin_store_refuses", ()] == 0, what="room")
-        assert leave_queue(node, "next", 1) == take_queue(node, "next")
 
 
 def test_what_a_full_disk_refuses_costs_no_delayed_or_queued_message(disk, make_node):

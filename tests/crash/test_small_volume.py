@@ -6,9 +6,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from kit.bursts import burst, numbered
-from kit.node import await_equal, wait_until
-from kit.sessions import clean, offline
+from kit.node import wait_until
 from kit.wire import Wire
 
 
@@ -81,29 +79,6 @@ def test_an_interrupted_compaction_that_has_filled_it_prevents_no_start(volume, 
     node.start().kill9()  # now the message is in a table
     (data / "sessions/000999.sst").write_bytes(bytes(shutil.disk_usage(data).free - 200_000))
     assert device(node.start()).take().payload == b"kept"
-
-
-def test_expiry_copies_nothing_into_pages_while_the_room_for_that_is_missing(volume, make_node):
-    data = Path(volume(128))
-    filler = data.parent / "filler"
-    filler.write_bytes(bytes(104 << 20))  # leaves less than twice the reserve
-    node = make_node({"node": {"data_dir": str(data)}, "limits": {"kept_memory_bytes": "4MiB"}})
-
-    def metric(name):
-        return node.api.metrics()[f"dunlin_{name}", ()]
-
-    offline(node, "backend", "up")
-    offline(node, "clock", "later")
-    p = clean(node, "publisher")
-    burst(p, numbered("up", 9000))
-    pids = [p.publish("up", "x", 1, props={"message_expiry": 2}) for _ in range(200)]
-    assert [p.expect("puback").pid for _ in pids] == pids
-    burst(p, numbered("up", 1000))
-    assert p.publish_acked("later", "x", props={"message_expiry": 5}) == 0
-    wait_until(lambda: metric("messages_expired_total"), what="an expiry")
-    assert metric("store_paged_messages") == 0
-    filler.unlink()
-    await_equal(lambda: metric("messages_expired_total"), 201)
 
 
 def test_a_smaller_volume_is_refused(volume, make_node):

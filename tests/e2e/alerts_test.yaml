@@ -22,7 +22,6 @@ tests:
   - {series: 'dunlin_backlog_warning{pod="dunlin-0", kind="session", receiver="a", warning="filling"}', values: 1x60}
   - {series: 'dunlin_backlog_warning{pod="dunlin-0", kind="session", receiver="b", warning="full"}', values: 1x60}
   - {series: 'dunlin_backlog_warning{pod="dunlin-0", kind="queue", receiver="c", warning="expiring"}', values: 1x60}
-  - {series: 'dunlin_queues_at_risk{pod="dunlin-0"}', values: 5000x60}
   - {series: 'dunlin_share_queued_messages{pod="dunlin-0", share="workers"}', values: 5x60}
   - {series: 'dunlin_share_held_messages{pod="dunlin-0", share="workers"}', values: 0x60}
   - {series: 'dunlin_share_connected_members{pod="dunlin-0", share="workers"}', values: 0x60}
@@ -67,7 +66,6 @@ tests:
     - {labels: '{alertname="DunlinQueueFilling"}', value: 1}
     - {labels: '{alertname="DunlinQueueFull"}', value: 1}
     - {labels: '{alertname="DunlinBacklogExpires"}', value: 1}
-    - {labels: '{alertname="DunlinQueuesAtRisk"}', value: 1}
     - {labels: '{alertname="DunlinShareWithoutMembers"}', value: 1}
     - {labels: '{alertname="DunlinOverloaded"}', value: 1}
     - {labels: '{alertname="DunlinConnectionsHigh"}', value: 1}

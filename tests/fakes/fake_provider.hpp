@@ -129,8 +129,8 @@ struct fake_topic_provider : api::topic_provider {
   api::task<api::Shares> shares(api::share_query what) override { return on_shares.run(what); }
   void release_queue(const api::Share&) override {}
   api::task<bool> await_disk() override { co_return true; }
-  api::task<operate::backlog_survey> backlogs() override {
-    return ready<operate::backlog_survey>();
+  api::task<std::vector<operate::receiver_backlog>> backlogs() override {
+    return ready<std::vector<operate::receiver_backlog>>();
   }
 
   hook<operate::published, operate::publication> on_publish;
@@ -173,8 +173,8 @@ struct fake_database_provider : api::database_provider {
   api::task<api::Shares> shares(api::share_query) override { return ready<api::Shares>(); }
   bool has_share_queues() const override { return false; }
   void release_queue(const api::Share&) override {}
-  api::task<operate::backlog_survey> backlogs() override {
-    return ready<operate::backlog_survey>();
+  api::task<std::vector<operate::receiver_backlog>> backlogs() override {
+    return ready<std::vector<operate::receiver_backlog>>();
   }
 
   hook<found_client, std::string> on_find_client;
@@ -192,10 +192,6 @@ struct fake_rule_provider : api::rule_provider {
   api::task<size_t> retry_dead_letters(std::string, size_t) override { return ready<size_t>(); }
   api::task<size_t> delete_dead_letters(std::string) override { return ready<size_t>(); }
   api::task<size_t> skip_message(std::string) override { return ready<size_t>(); }
-  api::task<std::vector<rules::dead_letter>> spooled(std::string, size_t) override {
-    return ready<std::vector<rules::dead_letter>>();
-  }
-  api::task<> discard_spool(std::string) override { co_return; }
   api::task<api::ConnectorTest> test_connector(std::string) override {
     return ready<api::ConnectorTest>();
   }

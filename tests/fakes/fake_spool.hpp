@@ -26,7 +26,6 @@ class fake_spool final : public spool {
   }
   absl::StatusOr<spool_state> attach(const std::string&) override { return initial_; }
   void detach(const std::string&) override {}
-  entries peek(const std::string&, size_t) override { return absl::UnimplementedError("peek"); }
   void append(const std::string& rule, spool_entry entry, bool, done answer) override {
     const uint64_t sequence = entry.sequence;
     entries_[rule][sequence] = std::move(entry);

@@ -34,7 +34,6 @@ proto::Limits small_limits(const features& f) {
   o.set_inflight_max(16);
   o.set_receive_max(20);
   o.set_topic_alias_max(4);
-  o.set_topic_alias_client_max(16);
   o.set_queue_messages_max(64);
   o.set_session_expiry_max_s(600);
   o.set_offline_sessions_max(3);

@@ -12,12 +12,6 @@ connect_options with_aliases(uint16_t max) {
   return o;
 }
 
-proto::Limits assigning() {
-  proto::Limits l;
-  l.set_topic_alias_client_max(16);
-  return l;
-}
-
 // Shows a packet as "topic:alias=payload", as it was sent.
 std::string wire(client& c) {
   std::string text;
@@ -29,7 +23,7 @@ std::string wire(client& c) {
 }
 
 TEST_F(TopicAlias, Clause_3_3_2_3_4_ATopicThatIsUsedAgainGetsAnAlias) {
-  world& w = start(assigning());
+  world& w = start();
   client& s = w.make_client("s");
   client& p = w.make_client("p");
   w.connect(s, with_aliases(5));
@@ -42,7 +36,7 @@ TEST_F(TopicAlias, Clause_3_3_2_3_4_ATopicThatIsUsedAgainGetsAnAlias) {
 }
 
 TEST_F(TopicAlias, MQTT_3_1_2_26_NoneAboveTheClientsMaximum_TheLeastUsedGivesWay) {
-  world& w = start(assigning());
+  world& w = start();
   client& s = w.make_client("s");
   client& p = w.make_client("p");
   w.connect(s, with_aliases(2));
@@ -57,7 +51,7 @@ TEST_F(TopicAlias, MQTT_3_1_2_26_NoneAboveTheClientsMaximum_TheLeastUsedGivesWay
 }
 
 TEST_F(TopicAlias, MQTT_3_1_2_27_NoneForAClientThatTakesNone) {
-  world& w = start(assigning());
+  world& w = start();
   client& absent = w.make_client("absent");
   client& zero = w.make_client("zero");
   client& old = w.make_client("old", v311);
@@ -92,7 +86,7 @@ TEST_F(TopicAlias, TheServersOwnLimitBoundsThem) {
 }
 
 TEST_F(TopicAlias, MQTT_3_3_2_7_AMappingEndsWithItsConnection) {
-  world& w = start(assigning());
+  world& w = start();
   client& s = w.make_client("s");
   client& p = w.make_client("p");
   auto o = persistent();
@@ -117,7 +111,7 @@ TEST_F(TopicAlias, MQTT_3_3_2_7_AMappingEndsWithItsConnection) {
 }
 
 TEST_F(TopicAlias, AnAliasThatDoesNotFitIsNotSet) {
-  world& w = start(assigning());
+  world& w = start();
   client& s = w.make_client("s");
   client& p = w.make_client("p");
   auto o = with_aliases(5);

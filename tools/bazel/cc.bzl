@@ -34,7 +34,7 @@ def _if_optimized(values, otherwise = []):
 SIMULATION = _if_optimized(["-O1"])
 
 # For code that runs rarely, or mostly calls libraries.
-RARE = _if_optimized(["-Os"])
+RARE = _if_optimized(["-Og"])
 
 # For the tests' own programs, which take longer to compile than to run.
 UNOPTIMIZED = _if_optimized(["-O0"])

@@ -35,11 +35,6 @@ struct argument {
   uint64_t number = 0;
 };
 
-// What only the handler of a request can tell the audit log.
-struct audit_note {
-  std::string subject = {}, detail = {};
-};
-
 struct response;
 struct failure;
 using early_response_ptr = std::shared_ptr<std::function<response()>>;
@@ -64,11 +59,6 @@ struct request {
   // Null unless the request publishes. A handler that copies the body calls it before it waits,
   // so that the limits of bodies apply to all copies together. Returns the refusal, if any.
   std::function<std::optional<failure>(uint64_t bytes)> reserve_copies = {};
-  std::shared_ptr<audit_note> audited = {};  // null unless the router reports the request
-
-  void note_for_audit(audit_note note) const {
-    if (audited) *audited = std::move(note);
-  }
 
   // A parameter that was not given is empty, false, or its default number.
   const std::string& text(const char* name) const { return arguments.at(name).text; }

@@ -162,7 +162,6 @@ task<response> router::dispatch(request r) const {
   }
   const bool hides_404 = prefers_null(r) && !r.from_node;
   const bool is_change = changed_ && best->needs >= right::operate && !r.from_node;
-  if (is_change) r.audited = std::make_shared<audit_note>();
   const request noted = is_change ? r : request{.method = {}, .path = r.path};
 
   result<response> handled = co_await attempt(check_and_run(*best, std::move(r)));

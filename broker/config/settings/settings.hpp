@@ -45,7 +45,7 @@ struct settings {
   std::shared_ptr<const access::product_keys> product = {};  // null: none
   guard::policy guard = {};                                  // bans, rates, overload
   topic_settings topics = {};
-  std::vector<access::role_version> former_roles = {};  // from role_history; the oldest is first
+  std::vector<access::role_version> former_roles = {};  // a reload sets them; the oldest is first
   bool selects = false;  // a message without a trace context may get an ID
   // node_context::put() sets these two.
   bool observes = false;          // history or OpenTelemetry is on

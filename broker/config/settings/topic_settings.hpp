@@ -23,11 +23,6 @@ struct auto_subscription {
   mqtt::subscription_options options;
 };
 
-struct topic_lifetime {
-  std::string filter;
-  uint64_t ms = 0;
-};
-
 // What an entry of topics.shared_groups says about the group's queue. 0: the key is not set.
 struct shared_queue_settings {
   std::vector<std::string> filters = {};  // declared, without "$share/group/"
@@ -51,7 +46,6 @@ struct topic_settings {
   uint32_t shared_return_after_ms = 10'000;  // 0: never
   // By name, and only of the groups that set one of these keys.
   absl::flat_hash_map<std::string, shared_queue_settings> shared_queues = {};
-  std::vector<topic_lifetime> lifetimes = {};
 
   // How often a node looks at the offline members that hold messages.
   uint64_t shared_return_step_ms() const {

@@ -229,18 +229,10 @@ api::task<std::vector<rules::rule_status>> backend::describe_rules() const {
     all = co_await run_in_actor(system_, [&](function_actor* self) {
       return api::when_all(running, [self](const auto& r) { return ask_for_status(self, r); });
     });
-  for (size_t i = 0; i < all.size(); ++i) {
-    add_filtered(running[i], all[i]);
-    all[i].removed = running[i].removed;
-  }
+  for (size_t i = 0; i < all.size(); ++i) add_filtered(running[i], all[i]);
   std::erase_if(all, [](const auto& s) { return s.state == "removed"; });
-  for (const rules::rule_status& s : left)
-    if (const auto same = std::ranges::find(all, s.id, &rules::rule_status::id); same != all.end())
-      same->lag += s.lag;
-    else
-      all.push_back(s);
+  all.insert(all.end(), left.begin(), left.end());
   if (store) add_letter_counts(*store, all);
-  for (rules::rule_status& s : all) s.removed |= s.state == "removed";
   co_return all;
 }
 

@@ -48,7 +48,6 @@ class backend {
   // Returns whether there were any.
   bool end_settled_rules();
   bool has_removed_rules() const { return rules_.has_removed(); }
-  absl::Status discard_spool(const std::string& rule) { return rules_.discard(rule); }
   // Whether the files of rocketmq.tls or of a connector have changed since the rules connected.
   bool certificates_changed(const config& now) const;
   // From here on inbound rules take messages for the clients of this node. `others`: null outside a

@@ -7,7 +7,6 @@
 #include "broker/config/connectors.hpp"
 #include "broker/node/backends/connector_probe.hpp"
 #include "broker/node/process/signals.hpp"
-#include "rules/record.hpp"
 #include "rules/spool_messages.hpp"
 #include "runtime/spawn_function.hpp"
 
@@ -26,12 +25,6 @@ api::task<std::vector<rules::rule_status>> running_rules::statuses() {
 api::task<> running_rules::await_in_force() {
   co_await api::hop(on_main_thread);
   if (const absl::Status s = all_.refresh(); !s.ok()) co_await api::fail(api::disk_fault(s));
-}
-
-api::hop running_rules::on_own_thread() const {
-  return api::hop([&system = backend_.system()](std::function<void()> f) {
-    spawn_function<caf::detached>(system, [f = std::move(f)](function_actor*) { f(); });
-  });
 }
 
 api::result<rules::running_rule> running_rules::find_rule(const std::string& id) const {
@@ -53,7 +46,10 @@ api::task<rules::dead_letter_page> running_rules::dead_letters(std::string rule,
                                                                rules::dead_letter_query what) {
   const auto store = find_letter_store(rule);
   if (!store) co_return store.error();
-  co_await on_own_thread();
+  // The search blocks, so it gets a thread of its own.
+  co_await api::hop([&system = backend_.system()](std::function<void()> f) {
+    spawn_function<caf::detached>(system, [f = std::move(f)](function_actor*) { f(); });
+  });
   auto page = find_letters(**store, rule, what);
   if (!page.ok()) co_return dead_letter_error(page.status());
   co_return *std::move(page);
@@ -87,32 +83,6 @@ api::task<size_t> running_rules::skip_message(std::string rule) {
     co_return api::error_response(409, std::string(skipped.status().message()));
   if (!skipped.ok()) co_return dead_letter_error(skipped.status());
   co_return *skipped;
-}
-
-api::task<std::vector<rules::dead_letter>> running_rules::spooled(std::string rule, size_t most) {
-  constexpr size_t bytes_max = 1 << 20;
-  std::vector<rules::dead_letter> all;
-  const auto store = backend_.spool();
-  if (!store) co_return all;
-  co_await on_own_thread();
-  const rules::spool::entries found = store->peek(rule, bytes_max);
-  if (!found.ok()) co_return dead_letter_error(found.status());
-  rules::device_message m;
-  for (const rules::spool_entry& e : *found)
-    for (std::string_view left = *e.records; all.size() < most;) {
-      const std::string_view from = left;
-      if (rules::next_record(left, m) != rules::record_walk::record) break;
-      all.push_back({e.stored_ms, 0, "", std::string(from.substr(0, from.size() - left.size()))});
-    }
-  co_return all;
-}
-
-api::task<> running_rules::discard_spool(std::string rule) {
-  co_await api::hop(on_main_thread);
-  const absl::Status s = backend_.discard_spool(rule);
-  if (absl::IsFailedPrecondition(s))
-    co_await api::fail(api::error_response(409, std::string(s.message()), "remove it first"));
-  if (!s.ok()) co_await api::fail(dead_letter_error(s));
 }
 
 api::task<api::ConnectorTest> running_rules::test_connector(std::string name) {

@@ -28,12 +28,9 @@ class running_rules : public api::rule_provider {
   api::task<size_t> retry_dead_letters(std::string rule, size_t most) override;
   api::task<size_t> delete_dead_letters(std::string rule) override;
   api::task<size_t> skip_message(std::string rule) override;
-  api::task<std::vector<rules::dead_letter>> spooled(std::string rule, size_t most) override;
-  api::task<> discard_spool(std::string rule) override;
   api::task<api::ConnectorTest> test_connector(std::string name) override;
 
  private:
-  api::hop on_own_thread() const;  // for what blocks
   api::result<rules::running_rule> find_rule(const std::string& id) const;
   // The spool, if the rule exists or has left dead letters.
   api::result<std::shared_ptr<rules::spool>> find_letter_store(const std::string& id) const;

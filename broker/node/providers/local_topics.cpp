@@ -88,7 +88,7 @@ api::task<bool> local_topics::await_disk() {
   co_return co_await api::callback<bool>([&](auto& done) { disk->write({}, done); });
 }
 
-api::task<operate::backlog_survey> local_topics::backlogs() {
+api::task<std::vector<operate::receiver_backlog>> local_topics::backlogs() {
   return find_local_backlogs(node_.context());
 }
 

@@ -14,8 +14,8 @@ api::task<api::RetainedMessages> list_retained(node_topology& n, api::retained_q
 api::task<> delete_retained(node_topology& n, std::vector<std::string> topics);
 // Counts only the members on this node.
 api::task<api::Shares> list_local_shares(node_context& n, api::share_query what);
-// The longest queues of sessions and groups on this node.
-api::task<operate::backlog_survey> find_local_backlogs(node_context& n);
+// The longest queues of sessions and groups on the node's own disk.
+api::task<std::vector<operate::receiver_backlog>> find_local_backlogs(node_context& n);
 
 class local_topics final : public api::topic_provider {
  public:
@@ -27,7 +27,7 @@ class local_topics final : public api::topic_provider {
   api::task<api::Shares> shares(api::share_query what) override;
   void release_queue(const api::Share& share) override;
   api::task<bool> await_disk() override;
-  api::task<operate::backlog_survey> backlogs() override;
+  api::task<std::vector<operate::receiver_backlog>> backlogs() override;
 
  private:
   node& node_;

@@ -62,11 +62,7 @@ api::Node node_provider::status() const {
   n.set_reactors(static_cast<uint32_t>(reactor_counters_.size()));
   const auto roles = core_.shared_settings()->roles;
   n.set_roles(!roles ? "none" : roles->enforced() ? "enforced" : "tried");
-  if (const auto& disk = core_.context().disk) {
-    n.set_store_refuses(disk->count().refuses);
-    n.set_store_bytes(static_cast<double>(disk->count().waiting_bytes));
-    n.set_store_bytes_max(static_cast<double>(disk->space_max()));
-  }
+  n.set_store_refuses(core_.context().disk && core_.context().disk->count().refuses);
   return n;
 }
 

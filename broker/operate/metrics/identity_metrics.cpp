@@ -15,7 +15,7 @@ std::string render_identities() {
            "1 while the keys of access.jwt cannot be refreshed, or the key set is empty.");
   w.sample({}, int64_t{!catalog::state_of_jwt_keys().empty()});
   w.family("dunlin_newly_denied", metric_type::gauge,
-           "1 for ten minutes after a role has denied a message that it allowed before a change "
+           "1 for ten minutes after a role has denied a message that it allowed before a reload "
            "of the last day. One example for each role.");
   for (const access::new_denial& d : access::new_denials())
     w.sample({{"role", d.role}, {"client_id", d.client_id}, {"topic", d.topic}}, int64_t{1});

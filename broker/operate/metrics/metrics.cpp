@@ -363,8 +363,7 @@ void write_rules(text_writer& w, const std::vector<rules::rule_status>& all) {
        "limits.rule_timeout_ms.",
        [](const status& r) { return static_cast<int64_t>(!refusal_cause_of(r.id).empty()); });
   each("dunlin_rule_dropped_total", counter,
-       "Messages that a rule with when_blocked: drop skipped, because its spool was full, or that "
-       "a full session of a bridged Dunlin dropped.",
+       "Messages that a rule with when_blocked: drop skipped, because its spool was full.",
        count(&status::dropped));
   write_filtered(w, all);
   each("dunlin_rule_dead_letters_total", counter, "Messages set aside as dead letters.",

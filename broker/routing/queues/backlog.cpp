@@ -99,13 +99,6 @@ void backlog::peek(size_t most, const peeked& done) const {
   send({.opens = {core::page_of(page)}, .only_looks = true, .done = add_page});
 }
 
-// Up to this position, positions have a meaning.
-size_t backlog::marked() const {
-  size_t end = maybe_sent_;
-  for (const filter& f : filters_) end = std::max(end, f.left);
-  return end;
-}
-
 void backlog::note_gone(const core::long_queue::range& gone) {
   const auto shorten = [&](size_t& first) {
     if (gone.first < first) first -= std::min(gone.messages, first - gone.first);
@@ -191,7 +184,8 @@ void backlog::page_out(bool is_read) {
                        : size == index_size::over_budget ? part_min
                                                          : core::page_messages_max;
   // Paging may change the order, so it must not cross a position that has a meaning.
-  const size_t kept = std::max(marked(), is_read && size < index_size::at_limit ? read_soon : 0);
+  size_t kept = std::max(maybe_sent_, is_read && size < index_size::at_limit ? read_soon : 0);
+  for (const filter& f : filters_) kept = std::max(kept, f.left);
   auto parts =
       waiting_.page_out(kept, least, [this] { return node_.disk->new_queue() | page_bits_; });
   for (const core::long_queue::page_part& part : parts) watch_page(part.page, part.entries);
@@ -224,12 +218,10 @@ void backlog::forget_page(uint64_t page) {
 }
 
 void backlog::sweep_page() {
-  // To open a page, the store would write it even without room.
-  if (node_.disk->count().refuses || node_.disk->count().paging_waits) return;
-  while (!to_sweep_.empty() && !waiting_.ask_to_filter(*to_sweep_.begin()))
-    to_sweep_.erase(to_sweep_.begin());
-  if (to_sweep_.empty()) return;
-  const uint64_t page = *to_sweep_.begin();
+  if (to_sweep_.empty() || node_.disk->count().refuses) return;
+  const uint64_t page = waiting_.page_to_filter(*to_sweep_.begin() - 1, SIZE_MAX);
+  to_sweep_.erase(to_sweep_.begin(), page ? to_sweep_.lower_bound(page) : to_sweep_.end());
+  if (page == 0) return;
   const auto take = [this, page](page_lists lists, core::tally& t) {
     constexpr uint64_t soon_ms = 10'000;
     std::vector<core::long_queue::stored>& entries = lists.front();
@@ -239,8 +231,8 @@ void backlog::sweep_page() {
           [this, ms](const core::long_queue::stored& s) { return s.expires_ms(clock_ms()) <= ms; };
     };
     const bool goes_whole = std::ranges::all_of(entries, expires_by(now_ms + soon_ms));
-    const auto stays = [&](size_t i) { return goes_whole || !expires_by(now_ms)(entries[i]); };
-    const auto changes = waiting_.take_filtered(entries, stays, marked());
+    const auto changes = waiting_.take_filtered(
+        entries, [&](size_t i) { return goes_whole || !expires_by(now_ms)(entries[i]); });
     forget_page(page);
     std::erase_if(entries, expires_by(now_ms));
     if (changes.was_found && !goes_whole) watch_page(page, entries);
@@ -283,11 +275,15 @@ backlog::result backlog::take_changes(const core::long_queue::page_changes& c, c
   t.session_ended += c.lost;
   t.*why += c.erased.size();
   names unread = c.dropped_before;
-  unread.insert(unread.end(), c.erased.begin(), c.erased.end());
+  for (const core::long_queue::name& n : c.erased) {
+    // A group's queue counts its expired messages from the tally.
+    if (n.share && why != &core::tally::expired) node_.share_drops.add(n.share, 1);
+    unread.push_back(n);
+  }
   // A page that has left this backlog may be open for another one.
   if (c.was_found && (closes || !unread.empty())) send({.closes = closes}, unread);
   ask_for_pages();
-  return {.unreadable = c.lost, .erased = c.erased, .can_read = true};
+  return {.unreadable = c.lost, .can_read = true};
 }
 
 // -- messages go --------------------------------------------------------------

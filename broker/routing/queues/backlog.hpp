@@ -41,7 +41,6 @@ class backlog : public std::enable_shared_from_this<backlog> {
     std::vector<core::delivery> messages = {};  // which have left the backlog
     size_t maybe_sent = 0;  // so many of the first ones, before the node started
     size_t unreadable = 0;
-    std::vector<core::long_queue::name> erased = {};  // from a page; write() does not name them
     bool can_read = false, can_let_go = false;  // the answer that was due for that has come
   };
   // An answer of the store. The owner has to call it at once.
@@ -121,7 +120,6 @@ class backlog : public std::enable_shared_from_this<backlog> {
   int64_t clock_ms() const { return node_.disk->clock_ms(); }
   result pass_on(std::vector<core::delivery> all, core::tally& t);
   void drop_unread(const names& all, core::tally& t, reason why);
-  size_t marked() const;
   void note_gone(const core::long_queue::range& gone);
   void note_erased(const std::vector<core::long_queue::range>& rising);
   void send(store::page_request r, const names& unread = {}) const;

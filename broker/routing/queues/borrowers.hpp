@@ -13,7 +13,6 @@
 
 #include <cstdint>
 #include <optional>
-#include <string>
 #include <vector>
 
 #include "broker/core/shared_group.hpp"
@@ -52,12 +51,6 @@ class borrowers {
   bool is_busy() const;
 
   size_t members() const { return member_count_; }
-  std::vector<std::string> member_ids() const {
-    std::vector<std::string> ids;
-    for (const auto& [status, b] : all_)
-      if (b.is_member) ids.emplace_back(status->client_id.view());
-    return ids;
-  }
   bool is_connected() const;
   uint64_t sent() const { return sent_; }
   uint64_t acknowledged() const { return acknowledged_; }  // or returned

@@ -40,12 +40,6 @@ class queue_directory {
   bool is_empty() const { return open_.load(std::memory_order_relaxed) == 0; }
   std::optional<size_t> shard_of(uint32_t share) const;
 
-  // -- the size of all declared groups' queues --
-  uint64_t declared_bytes() const { return declared_bytes_.load(std::memory_order_relaxed); }
-  void note_declared(uint64_t bytes_before, uint64_t bytes) {
-    if (bytes != bytes_before) declared_bytes_ += bytes - bytes_before;
-  }
-
   // -- queue numbers of the store; calls are counted --
   void hold(uint64_t queue, const group_name& g);
   void release(uint64_t queue, const group_name& g);
@@ -67,7 +61,6 @@ class queue_directory {
 
   routing_context& node_;
   std::atomic<size_t> open_{0};
-  std::atomic<uint64_t> declared_bytes_{0};
   mutable std::mutex mutex_;  // also keeps the writes for one number in order
   absl::flat_hash_map<uint32_t, place> places_;
   absl::flat_hash_map<uint64_t, holders> held_;

@@ -1,7 +1,6 @@
 #include "broker/routing/queues/group_queue.hpp"
 
 #include <algorithm>
-#include <bit>
 #include <utility>
 
 #include "base/log.hpp"
@@ -48,13 +47,12 @@ core::store_space group_queue::space() const {
   if (keys && (keys->queue_messages_max || keys->queue_bytes_max)) return {};
   core::store_space s = node_.disk_space();
   s.is_for_declared_group = was_declared_;
-  s.is_paced = members_.is_connected() && pacing_.holds_publishers(true);
   return s;
 }
 
 void group_queue::update_base() {
-  const core::store_space store = space();
-  base_.follow(backlog_.waiting(), store, store.is_paced);
+  base_.follow(backlog_.waiting(), space(),
+               members_.is_connected() && pacing_.holds_publishers(true));
 }
 
 bool group_queue::blocks() const {
@@ -121,7 +119,6 @@ void group_queue::admit(bool may_wait) {
     auto& [d, reports] = arrivals_.front();
     const core::amount one{1, d.msg->footprint()};
     const auto fits = [&](const core::amount& limit) {
-      if (!d.exempt && store.stops(backlog_.waiting().bytes)) return false;
       const core::amount length = backlog_.waiting() += one;
       return d.exempt || !(length - base_.value()).exceeds(limit) ||
              (!may_wait && store.takes(length));
@@ -141,9 +138,7 @@ void group_queue::admit(bool may_wait) {
     // While the disk fails, messages cannot leave the memory.
     const bool lacks_memory = is_refused && !d.exempt && node_.guard.kept.is_short();
     if (reports)
-      for (const auto& r : *reports)
-        r->note(*d.msg, r->is_of_client() ? is_taken || !store.has_long_queues()
-                                          : is_taken && !lacks_memory);
+      for (const auto& r : *reports) r->note(*d.msg, is_taken && !lacks_memory);
     arrival_bytes_ -= one.bytes;
     if (is_taken && !lacks_memory)
       backlog_.add(std::move(d));
@@ -196,12 +191,7 @@ void group_queue::run() {
   backlog_.let_go(is_connected);
   backlog_.write();
   status_->unfinished.store(length().messages > 0 ? 1 : 0);
-  // A group that blocks its publishers drops nothing.
-  status_->length_bits.store(static_cast<uint8_t>(blocks() ? 0 : std::bit_width(length().bytes)),
-                             std::memory_order_relaxed);
   count();
-  const uint64_t declared_bytes = was_declared_ ? backlog_.waiting().bytes : 0;
-  node_.queues->note_declared(std::exchange(declared_bytes_, declared_bytes), declared_bytes);
 
   update_base();
   pacing_.update({.queue = {.now_ms = home_.now_ms(),

@@ -29,7 +29,6 @@ class group_queue {
 
   const group_name& name() const { return name_; }
   borrowers& members() { return members_; }
-  const borrowers& members() const { return members_; }
   core::amount length() const;  // without what members hold
   bool is_declared() const;
   bool blocks() const;  // its publishers when it is full, and so drops nothing
@@ -86,7 +85,6 @@ class group_queue {
   core::queue_base base_;
   std::deque<arrival> arrivals_;
   uint64_t arrival_bytes_ = 0;
-  uint64_t declared_bytes_ = 0;  // its part of queue_directory::declared_bytes()
   core::amount arrived_;                                         // since the last run()
   std::vector<std::pair<rule_pause, core::amount>> rule_costs_;  // likewise
   bool was_declared_ = false;  // so what waits outlives the members, until the queue is empty

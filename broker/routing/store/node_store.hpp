@@ -77,6 +77,13 @@ class node_store : public session_store {
   // Those of the sessions on one reactor, whose thread alone uses them; by queue.
   using queues = absl::flat_hash_map<uint64_t, std::shared_ptr<backlog>>;
   queues& long_queues(size_t reactor) { return long_queues_[reactor]; }
+  // Likewise, the sessions whose whole queue is long enough to interest an operator.
+  struct listed_backlog {
+    core::shared_text client_id;
+    uint64_t bytes = 0;
+  };
+  using listed = absl::flat_hash_map<uint64_t, listed_backlog>;
+  listed& listed_backlogs(size_t reactor) { return listed_backlogs_[reactor]; }
   // The wall clock when a message came. Only in the answer to a write().
   virtual int64_t arrival_ms(uint64_t number) const = 0;
   // Likewise: all messages that the store has got have lower numbers.
@@ -87,6 +94,7 @@ class node_store : public session_store {
 
  private:
   std::array<queues, reactors_max> long_queues_;
+  std::array<listed, reactors_max> listed_backlogs_;
 };
 
 }  // namespace dunlin::store

@@ -144,7 +144,6 @@ class session_store {
     std::atomic<uint64_t> refused{0};     // messages, each for one session
     std::atomic<uint64_t> requests{0};    // that wait for the store's thread
     std::atomic<bool> refuses{false};     // the disk is full or fails
-    std::atomic<bool> paging_waits{false};  // for more room on the disk
   };
 
   virtual ~session_store() = default;

@@ -43,17 +43,14 @@ core::shared_text author_of_delayed(const client& c, const mqtt::message& m) {
   return core::shared_text(record.SerializeAsString());
 }
 
-core::author_verdict check_delayed_author(const node_context& n, core::delayed::entry& e,
-                                          uint64_t now_ms) {
+core::author_verdict check_delayed_author(const node_context& n, const core::publisher& from,
+                                          const mqtt::message& m, core::author_check when) {
   using enum core::author_verdict;
-  constexpr uint64_t denied_wait_ms = uint64_t{24} * 3'600'000;
-  const core::publisher& from = e.publisher;
-  const mqtt::message& m = *e.msg;
   catalog::LoginRecord record;
   if (from.author.empty() || !parse_record(from.author, record)) return publish;
   const core::topic_user who{from.client_id.view(), record.user()};
   const catalog::verdict v = check_author(n, who.client_id, record);
-  const bool is_first = e.denied_until_ms == 0;
+  const bool is_first = when == core::author_check::first;
   // An unreadable catalog is no reason to lose an acknowledged message.
   if (v.code == mqtt::reason::server_unavailable && is_first) return publish;
   std::string why = v.why;
@@ -66,8 +63,7 @@ core::author_verdict check_delayed_author(const node_context& n, core::delayed::
       return publish;
     why = answer.allowed ? "only a later grant allows it" : explain(answer);
   }
-  if (is_first) e.denied_until_ms = now_ms + denied_wait_ms;
-  const bool waits = now_ms < e.denied_until_ms && !n.in_force().purges_on_reload &&
+  const bool waits = when != core::author_check::last && !n.in_force().purges_on_reload &&
                      (v.code == mqtt::reason::server_unavailable ||
                       may_be_denied_by_reload(n.in_force(), record, v, who, m));
   if (waits && !is_first) return wait;

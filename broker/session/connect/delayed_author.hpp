@@ -10,9 +10,8 @@ class client;
 
 // For publish_item::author. The client is connected.
 core::shared_text author_of_delayed(const client& c, const mqtt::message& m);
-// For routing_context::check_delayed. May read the catalog. Sets the time until which a denied
-// message waits.
-core::author_verdict check_delayed_author(const node_context& n, core::delayed::entry& e,
-                                          uint64_t now_ms);
+// For routing_context::check_delayed. May read the catalog.
+core::author_verdict check_delayed_author(const node_context& n, const core::publisher& from,
+                                          const mqtt::message& m, core::author_check when);
 
 }  // namespace dunlin

@@ -8,7 +8,7 @@
 #include "base/recent_troubles.hpp"
 #include "base/wall_clock.hpp"
 #include "broker/mqtt/topic.hpp"
-#include "broker/session/connect/suspensions.hpp"
+#include "broker/session/connect/changed_rights.hpp"
 #include "broker/session/session.hpp"
 #include "broker/session/subscriber/session_queue.hpp"
 #include "broker/session/subscriber/subscriptions.hpp"
@@ -126,9 +126,10 @@ bool withheld_messages::holds(const core::delivery& d) const {
   if (d.share != 0)
     return any([&](const suspension& f) { return f.share == core::group_share(d.share); });
   if (node_context::is_p2p(*d.msg)) return false;
-  if (d.msg->is_relabeled() && !d.msg->has_route())
+  // Its topic does not tell which subscription has matched it.
+  if (d.msg->is_relabeled())
     return any([&](const suspension& f) { return (f.share != 0) == d.of_group; });
-  const std::string_view topic = d.msg->route();
+  const std::string_view topic = d.msg->topic();
   // A message of a group becomes the member's own when it is set aside.
   const auto matches = [&](const suspension& f) {
     return (f.share != 0 || !d.of_group) && mqtt::matches(f.topics, topic);
@@ -185,10 +186,7 @@ void withheld_messages::return_to_queue() {
 }
 
 void review_suspensions_soon(session_base& s) {
-  const auto review = [](session& self) {
-    if (self.connection()) suspensions(self.client_side()).review(self.client_side());
-  };
-  s.send(&s, session_task{review});
+  s.send(&s, session_task{[](session& self) { review_suspensions(self, self.client_side()); }});
 }
 
 void ask_to_subscribe_again(session_base& s) {

@@ -78,7 +78,7 @@ class withheld_messages {
   bool awaits_review_ = false;
 };
 
-// Calls suspensions::review() after the present call.
+// Calls review_suspensions() (changed_rights.hpp) after the present call.
 void review_suspensions_soon(session_base& s);
 // Ends the connection, so that the client connects and subscribes again. Its will waits for it.
 void ask_to_subscribe_again(session_base& s);

@@ -18,7 +18,6 @@
 #include "broker/session/observe/user_index.hpp"
 #include "broker/session/ownership/table.hpp"
 #include "broker/session/session.hpp"
-#include "broker/session/subscriber/backlog_census.hpp"
 #include "broker/session/subscriber/expiry_sweep.hpp"
 #include "runtime/pinned.hpp"
 
@@ -34,7 +33,6 @@ class registry : public pinned<registry_actor::base> {
 
   // For the sessions that run on its reactor, whichever registry has their IDs.
   expiry_sweep& sweep() { return sweep_; }
-  backlog_census& census() { return census_; }
   user_index& users() { return users_; }
 
   // -- for its ownership (session_ownership.hpp) --
@@ -93,7 +91,6 @@ class registry : public pinned<registry_actor::base> {
   std::unique_ptr<registry_ownership> ownership_;
   session_table sessions_;
   expiry_sweep sweep_{home(), node_};
-  backlog_census census_;
   user_index users_;
 
   net::member_timer<&registry::say_goodbyes> goodbye_timer_{*this};

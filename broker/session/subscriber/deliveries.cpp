@@ -9,9 +9,8 @@
 #include "broker/mqtt/topic.hpp"
 #include "broker/operate/history/observer.hpp"
 #include "broker/session/client.hpp"
-#include "broker/session/connect/suspensions.hpp"
+#include "broker/session/connect/changed_rights.hpp"
 #include "broker/session/observe/events.hpp"
-#include "broker/session/subscriber/backlog_census.hpp"
 #include "broker/session/subscriber/disk_queue.hpp"
 #include "broker/session/subscriber/expiry_sweep.hpp"
 #include "broker/session/subscriber/group_loans.hpp"
@@ -105,7 +104,6 @@ void deliveries::connect(const connect_request& r) {
 
 void deliveries::disconnect() {
   session_.state().to_client.disconnect();
-  backlog_census::note(session_);
   if (watch_ && !watch_->disconnect()) watch_.reset();
   lag_ && lag_->dropped() > 0 ? lag_->end_connection() : lag_.reset();
   release_publishers();
@@ -113,7 +111,6 @@ void deliveries::disconnect() {
 
 void deliveries::end() {
   expiry_sweep::forget(session_);
-  backlog_census::forget(session_);
   lag_.reset();
   if (watch_) watch_->enter(core::flow_state::free);
 }
@@ -196,7 +193,6 @@ void deliveries::take_reported(deliver& d, bool ended) {
            counts[drop_reason::slow_subscriber].value() + counts[drop_reason::too_large].value();
   };
   const auto& missed = session_.home().count().dropped[metrics::drop_reason::not_connected];
-  const auto& overflowed = session_.home().count().dropped[metrics::drop_reason::queue_full];
   const proto::Limits& limits = session_.node().limits();
   const bool displaces = limits.queue_full() == proto::Limits::DROP_OLDEST;
   std::vector<core::delivery> all = std::exchange(d.items, {});
@@ -206,7 +202,6 @@ void deliveries::take_reported(deliver& d, bool ended) {
   for (core::delivery& item : all) {
     const mqtt::message_ptr msg = item.msg;
     const uint64_t before = dropped(), missed_before = missed.value();
-    const uint64_t overflowed_before = overflowed.value();
     one.items.clear();
     one.items.push_back(std::move(item));
     take(one, false);
@@ -214,12 +209,8 @@ void deliveries::take_reported(deliver& d, bool ended) {
         dropped() == before || (displaces && msg->footprint() <= limits.queue_bytes_max());
     // QoS 0 for an offline session. An inbound rule owes it nothing.
     const bool is_missed = missed.value() != missed_before;
-    const auto is_taken_for = [&](const delivery_report& r) {
-      if (r.is_of_client()) return overflowed.value() == overflowed_before;
-      return taken && (!is_missed || r.is_of_rule());
-    };
     for (size_t i = 0; i < d.reports.size(); ++i)
-      if (d.reports[i]->note(*msg, is_taken_for(*d.reports[i]))) {
+      if (d.reports[i]->note(*msg, taken && (!is_missed || d.reports[i]->is_of_rule()))) {
         costs[i] += {1, msg->footprint()};
         break;
       }
@@ -276,8 +267,6 @@ void deliveries::count(core::tally& t) {
     report_finished(session_, t);
   if (session_.status().is_stored()) [[unlikely]]
     session_.storage().progress(session_, t);
-  else
-    backlog_census::note_if_queued(session_, false);
   expiry_sweep::watch(session_, t.expiry_ms);
   auto& c = session_.home().count();
   const uint64_t dropped = t.queue_full + t.memory_full + t.slow_subscriber + t.too_large +
@@ -322,13 +311,6 @@ queue_watch& deliveries::use_watch() {
 gate_listing* deliveries::gate() const { return watch_ ? watch_->gate() : nullptr; }
 core::amount deliveries::base() const { return watch_ ? watch_->base() : core::amount{}; }
 
-core::store_space deliveries::space() const {
-  core::store_space s = session_.storage().space(session_);
-  s.is_paced = session_.connection() ? !watch_ || !watch_->pace().is_slow()
-                                     : keeps_waiting_offline(session_);
-  return s;
-}
-
 void deliveries::begin_base() {
   if (!watch_ && session_.status().is_stored() &&
       queue_length(session_).exceeds(queue_capacity(session_) / 4))
@@ -366,9 +348,7 @@ void deliveries::update_status() {
     const size_t unsent = c->unsent(), low_bytes = session_.node().limits().output_low_bytes();
     const core::amount length = queue_length(session_);
     update_lag(unsent, length.messages);
-    const bool needs_pace = length.bytes >= core::store_space::short_queue_bytes &&
-                            session_.storage().space(session_).stops(length.bytes);
-    if (watch_ || needs_pace || unsent > output_max(session_) ||
+    if (watch_ || unsent > output_max(session_) ||
         (length.messages > 0 && length.exceeds(queue_capacity(session_) / 4)))
       use_watch().update(length);
     if (unsent > low_bytes) c->notify_when_drained(low_bytes);

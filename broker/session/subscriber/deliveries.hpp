@@ -51,7 +51,6 @@ class deliveries {
   gate_listing* gate() const;
   // The part of the queue that its capacity does not count.
   core::amount base() const;
-  core::store_space space() const;
   void begin_base();  // for a long queue that has not grown under back-pressure
   // To be called when the output or the queue has changed.
   void update_flow();

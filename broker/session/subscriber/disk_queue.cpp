@@ -1,8 +1,6 @@
 #include "broker/session/subscriber/disk_queue.hpp"
 
 #include <algorithm>
-#include <atomic>
-#include <optional>
 #include <utility>
 
 #include "base/log.hpp"
@@ -42,18 +40,8 @@ class recent_acks {
   double count_ = 0;
 };
 
-// Counts the sessions that read a backlog for a connected client. Like the message memory that they
-// share, it is one for the process.
-struct backlog_reader {
-  backlog_reader() { ++count; }
-  backlog_reader(const backlog_reader&) = delete;
-  ~backlog_reader() { --count; }
-  static inline std::atomic<size_t> count{0};
-};
-
 struct session_backlog : backlog {
   using backlog::backlog;
-  std::optional<backlog_reader> reader;
   recent_acks acks;
   net::member_timer<&backlog::wake_owner> lacks_memory{*this};
   std::vector<std::function<void()>> when_empty;
@@ -89,12 +77,6 @@ core::amount whole_length(backlog* b) {
   return sum;
 }
 
-void count_for_groups(session_base& s, const std::vector<core::long_queue::name>& dropped) {
-  for (const core::long_queue::name& n : dropped)
-    if (n.share)
-      s.node().share_drops.add(n.share, std::max<uint64_t>(core::messages_of(n.number), 1));
-}
-
 struct room {
   size_t messages = 0;
   uint64_t bytes = 0;
@@ -120,39 +102,29 @@ std::vector<mqtt::message_ptr> stored_messages_of(const core::outgoing& o) {
   return all;
 }
 
-// How many messages the session has in its queue, and optionally in flight, up to `most` > 0.
 // Loans do not count: a busy group replaces each one, and the backlog would never be read.
-size_t own_messages(session_base& s, bool with_in_flight, size_t most) {
-  const core::outgoing& o = s.state().to_client;
-  if (!s.state().shares() || !s.node().queues || s.node().queues->is_empty())
-    return std::min<size_t>(most, o.queued_messages() + (with_in_flight ? o.in_flight() : 0));
-  size_t own = 0;
-  o.for_each_from(with_in_flight ? 0 : o.end_sequence() - o.first_sequence(),
-                  [&](const core::delivery& d, auto, bool) {
-                    return !d.msg || core::is_loan(d.share) || ++own < most;
-                  });
-  return own;
-}
-
 bool has_queued(session_base& s, size_t messages) {
-  return s.state().to_client.queued_messages() >= messages &&
-         own_messages(s, false, messages) == messages;
+  const core::outgoing& o = s.state().to_client;
+  if (o.queued_messages() < messages) return false;
+  if (!s.state().shares() || !s.node().queues || s.node().queues->is_empty()) return true;
+  o.for_each_from(o.end_sequence() - o.first_sequence(), [&](const core::delivery& d, auto, bool) {
+    return core::is_loan(d.share) || --messages > 0;
+  });
+  return messages == 0;
 }
 
-// How many of `most` messages the session may read from the disk. All may use the first half of the
-// message memory. Then each reader may hold its part of the rest, or what its client takes soon.
-size_t room_in_memory(session_base& s, const core::amount& waiting, size_t most,
-                      size_t taken_soon) {
+// How many more messages the session may read from the disk. All sessions may use the first half of
+// the message memory. Then each may hold its part of the rest, or what its client takes soon.
+size_t room_in_memory(session_base& s, const core::amount& waiting, size_t taken_soon) {
   const guard::kept_memory& kept = s.node().guard.kept;
+  const core::outgoing& o = s.state().to_client;
   const uint64_t size = std::max<uint64_t>(waiting.bytes / waiting.messages, 1);
-  const uint64_t spare = kept.spare_for_reads();
-  if (spare / size >= most) return most;
-  // Earlier readers keep their larger parts, so the parts must shrink faster than the free memory.
-  const uint64_t quarter = kept.queue_max(false);  // of the free memory
-  const uint64_t free_percent = 400 * quarter / std::max<uint64_t>(kept.max_bytes(), 1);
-  const uint64_t part = quarter / 100 * free_percent / std::max<size_t>(backlog_reader::count, 1);
+  const uint64_t half = kept.max_bytes() / 2, spare = (half - std::min(half, kept.bytes())) / 4;
+  const uint64_t part = kept.queue_max(false) / (queues_of(s)->size() * s.node().registries.size());
   const size_t may_hold = std::max<size_t>(part / size, taken_soon) + 1;
-  return std::clamp<size_t>(may_hold - own_messages(s, true, may_hold), spare / size, most);
+  // A worker may hold loans all the time, and may not acknowledge before it has a whole batch.
+  const size_t held = s.state().shares() ? 0 : o.in_flight() + o.queued_messages();
+  return std::max<size_t>(spare / size, may_hold - std::min(may_hold, held));
 }
 
 }  // namespace
@@ -160,10 +132,6 @@ size_t room_in_memory(session_base& s, const core::amount& waiting, size_t most,
 core::amount length_on_disk(session_base& s) {
   backlog* b = find_backlog(s);
   return b ? whole_length(b) : core::amount{};
-}
-
-void stop_reading_on_disk(session_base& s) {
-  if (backlog* b = find_backlog(s)) static_cast<session_backlog*>(b)->reader.reset();
 }
 
 bool is_purging_on_disk(session_base& s) {
@@ -226,7 +194,9 @@ void disk_queue::end() {
 
 void disk_queue::write() {
   for (const auto& part : returned(rest_)) part->write();
-  count_for_groups(session_, rest_->write());
+  for (const core::long_queue::name& n : rest_->write())
+    if (n.share)
+      session_.node().share_drops.add(n.share, std::max<uint64_t>(core::messages_of(n.number), 1));
 }
 
 void disk_queue::end_if_empty() {
@@ -296,17 +266,11 @@ size_t disk_queue::in_memory_max() const {
   return may_page || session_.node().guard.kept.is_short() ? 0 : front_messages;
 }
 
-bool disk_queue::is_stopped(uint64_t queue_bytes) const {
-  return queue_bytes >= core::store_space::short_queue_bytes &&
-         deliveries_.space().stops(queue_bytes);
-}
-
 // core::outgoing would drop what exceeds its limits, though a long queue has room for it.
 bool disk_queue::leaves_in_front(size_t size, const core::outgoing::limits& l) {
   const core::outgoing& first = session_.state().to_client;
   const uint64_t bytes = first.queued_bytes() + size;
   if (first.queued_messages() >= in_memory_max() || bytes > l.memory_max) return false;
-  if (is_stopped(first.queued_bytes() + left_bytes_)) return false;
   const bool fits = bytes + left_bytes_ <= std::min(l.bytes_max, l.memory_max);
   left_bytes_ += size;
   return fits || !session_.node().disk_space().has_long_queues();
@@ -327,7 +291,6 @@ bool disk_queue::take(core::delivery& d, const core::outgoing::limits& l, uint64
     if (rest_) length = d.share ? rest_->waiting().of_share(d.share) : whole_length(rest_);
     length +=
         {first.queued_messages() + 1 - gone.messages, first.queued_bytes() + size - gone.bytes};
-    if (is_stopped(length.bytes - size)) return true;
     return (length - deliveries_.base()).exceeds({l.messages_max, l.bytes_max}) &&
            !session_.node().disk_space().takes(length);
   };
@@ -412,11 +375,10 @@ size_t disk_queue::messages_to_read() {
   const size_t enough = (most + 1) / 2;
   if (o.in_flight() >= window + enough || has_queued(session_, enough)) return 0;
   if (front().waiting().oldest().number == 0) return most;  // they are in memory
-  if (!own.reader && session_.connection()) own.reader.emplace();
-  const size_t room = room_in_memory(session_, front().length(), most, soon);
+  const size_t room = room_in_memory(session_, front().length(), soon);
   if (room == 0 && !own.lacks_memory.armed())
     session_.home().timers().set(own.lacks_memory, now_ms + retry_ms);
-  return room;
+  return std::min(most, room);
 }
 
 void disk_queue::refill() {
@@ -444,7 +406,6 @@ void disk_queue::give(backlog::result r, core::tally& t) {
     const bool again = i < r.maybe_sent && !r.messages[i].share && to.queued_messages() == 0;
     to.restore(std::move(r.messages[i]), core::outgoing::stage::published, again);
   }
-  count_for_groups(session_, r.erased);
   if (r.unreadable > 0)
     log::error("messages_unreadable",
                {{"client_id", session_.client_id()}, {"messages", r.unreadable}});

@@ -24,8 +24,6 @@ class session_base;
 
 core::amount length_on_disk(session_base& s);
 bool is_purging_on_disk(session_base& s);
-// The client has left, so the other sessions get its part of the message memory.
-void stop_reading_on_disk(session_base& s);
 // Without the messages that have returned with return_set_aside().
 const core::long_queue& waiting_on_disk(session_base& s);
 core::amount expired_on_disk(session_base& s);  // of the first ones
@@ -71,7 +69,6 @@ class disk_queue {
  private:
   size_t in_memory_max() const;
   size_t messages_to_read();
-  bool is_stopped(uint64_t queue_bytes) const;
   bool leaves_in_front(size_t size, const core::outgoing::limits& l);
   backlog& front() const;
   template <class F>

@@ -17,7 +17,7 @@ namespace dunlin {
 class pending_answers {
  public:
   struct answer {
-    mqtt::packet_type type;  // SUBACK or UNSUBACK; CONNACK for topics.auto_subscribe
+    mqtt::packet_type type;  // SUBACK or UNSUBACK
     uint16_t packet_id = 0;
     uint32_t shards_due = 0;
     std::vector<mqtt::reason> codes = {};

@@ -6,7 +6,7 @@
 
 #include "broker/session/client.hpp"
 #include "broker/session/command_link.hpp"
-#include "broker/session/connect/suspensions.hpp"
+#include "broker/session/connect/changed_rights.hpp"
 #include "broker/session/connect/withheld.hpp"
 #include "broker/session/replies.hpp"
 #include "broker/session/subscriber/subscriptions.hpp"
@@ -26,9 +26,7 @@ bool has_subscription(session_base& s, const mqtt::subscribe_entry& e, uint32_t 
 }
 
 void send_response(client& c, const pending_answers::answer& a) {
-  if (a.type == packet_type::connack)
-    c.release_connack();
-  else if (send_answer(c.owner(), a, c.wants_reasons()))
+  if (send_answer(c.owner(), a, c.wants_reasons()))
     c.owner().connection()->changed();
   else
     c.fail(reason::packet_too_large, "the response exceeds the client's maximum packet size");
@@ -62,7 +60,6 @@ bool subscription_packets::on_subscribe(client& c, const mqtt::frame& f) {
     if (c.is_bridge()) e.options.no_local = e.options.retain_as_published = true;
     if (!is_error(code)) c.route_held_if_matching(e.filter, has_subscription(session, e, id));
     if (!is_error(code)) code = subscribe(session, e, id, token, c.promised(), a.shards_due);
-    if (!is_error(code)) session.connects().note_subscribing();
     if (c.has_commands() && !is_error(code)) command_link::of(session)->on_subscribe(e.filter);
     a.codes.push_back(code);
   }
@@ -98,14 +95,6 @@ bool subscription_packets::on_unsubscribe(client& c, const mqtt::frame& f) {
   return answer_later(c, token, std::move(a));
 }
 
-bool subscription_packets::subscribe_automatically(client& c, bool awaited) {
-  const reply_to token{awaited ? reply_to::part::client : reply_to::part::nobody,
-                       answers_.next_token()};
-  pending_answers::answer a{packet_type::connack};
-  return auto_subscribe(c.owner(), token, a.shards_due) && awaited &&
-         answer_later(c, token, std::move(a)) && !answers_.empty();
-}
-
 bool subscription_packets::answer_later(client& c, reply_to token, pending_answers::answer a) {
   client_host& session = c.owner();
   if (session.storage().stores_subscriptions(session)) {
@@ -115,9 +104,7 @@ bool subscription_packets::answer_later(client& c, reply_to token, pending_answe
   if (a.shards_due == 0) {
     send_response(c, a);
   } else {
-    const bool subscribes = a.type != packet_type::unsuback;
-    if (subscribes) c.note_subscribe();
-    if (c.order()) c.order()->begin_change(subscribes);
+    if (c.order()) c.order()->begin_change(a.type == packet_type::suback);
     answers_.add(token.request, std::move(a));
   }
   return session.connection() != nullptr;

@@ -17,8 +17,6 @@ class subscription_packets {
   // False: the connection has ended.
   bool on_subscribe(client& c, const mqtt::frame& f);
   bool on_unsubscribe(client& c, const mqtt::frame& f);
-  // Applies topics.auto_subscribe. True: `awaited`, and client::release_connack() will be called.
-  bool subscribe_automatically(client& c, bool awaited);
   // A shard has handled its part of a packet, or the store has. True: the packet has its response.
   bool shard_answered(client& c, uint32_t token);
 

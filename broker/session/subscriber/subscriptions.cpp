@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "base/log.hpp"
-#include "base/recent_troubles.hpp"
 #include "broker/session/client_host.hpp"
 #include "broker/session/connect/withheld.hpp"
 #include "broker/session/observe/events.hpp"
@@ -61,23 +60,6 @@ void remember_group(session_base& s, const core::filter_parts& parts) {
   s.past().add_groups({parts}, send_to_shards(s, again, parts.filter.view()));
 }
 
-// These are valid filters, so the client gets no error, and waits in vain.
-void report_if_of_emqx(const session_base& s, std::string_view filter) {
-  const char* hint = nullptr;
-  if (filter.starts_with("$queue/"))
-    hint = "replace $queue/ with $share/GROUP/";
-  else if (filter.starts_with("$exclusive/"))
-    hint = "remove $exclusive/, or use a group with `strategy: sticky`";
-  else if (mqtt::first_two_levels(filter) == "$SYS/brokers")
-    hint = "a status rule reports connections, and statistics are under $SYS/broker/";
-  if (!hint) return;
-  log::warn("emqx_filter", {{"client_id", s.client_id()}, {"filter", filter}, {"hint", hint}});
-  note_trouble(
-      {"subscriptions",
-       "a filter that has its meaning only in EMQX, " + std::string(filter) + ", was subscribed to",
-       hint});
-}
-
 }  // namespace
 
 reason subscribe(session_base& s, const mqtt::subscribe_entry& e, uint32_t id, reply_to reply,
@@ -105,7 +87,7 @@ reason subscribe(session_base& s, const mqtt::subscribe_entry& e, uint32_t id, r
   core::subscription granted{e.options, id};
   granted.options.qos = static_cast<uint8_t>(std::min<uint32_t>(e.options.qos, promised.qos_max()));
   if (!s.storage().admits(s, e.filter, granted)) return reason::quota_exceeded;
-  if (filter.starts_with('$')) report_if_of_emqx(s, filter);
+  if (reply) s.connects().note_subscribing();  // not by topics.auto_subscribe
   due += add_subscription(s, text, granted, reply);
   return static_cast<reason>(granted.options.qos);
 }
@@ -139,8 +121,7 @@ bool unsubscribe(client_host& s, std::string_view filter, reply_to reply, uint32
   return true;
 }
 
-bool auto_subscribe(session_base& s, reply_to reply, uint32_t& due) {
-  bool has_added = false;
+void auto_subscribe(session_base& s) {
   for (const auto& a : s.node().in_force().topics.auto_subscribe) {
     std::string filter;
     if (!a.filter.expand(s.user(), {}, filter)) {
@@ -150,13 +131,12 @@ bool auto_subscribe(session_base& s, reply_to reply, uint32_t& due) {
       continue;
     }
     if (s.state().subscriptions().contains(filter)) continue;
-    const reason r = subscribe(s, {filter, a.options}, 0, reply, s.node().limits(), due);
-    has_added = has_added || !mqtt::is_error(r);
+    uint32_t due = 0;
+    const reason r = subscribe(s, {filter, a.options}, 0, {}, s.node().limits(), due);
     if (mqtt::is_error(r))
       log::warn("auto_subscribe_skipped",
                 {{"client_id", s.client_id()}, {"filter", filter}, {"why", mqtt::to_string(r)}});
   }
-  return has_added;
 }
 
 uint32_t subscribe_again(session_base& s, reply_to reply) {

@@ -21,9 +21,8 @@ uint32_t add_subscription(session_base& s, const core::filter_ptr& text,
                           const core::subscription& granted, reply_to reply);
 // False: there is no such subscription.
 bool unsubscribe(client_host& s, std::string_view filter, reply_to reply, uint32_t& due);
-// Subscribes to the filters of topics.auto_subscribe, unless the session has them. False: it has
-// added none.
-bool auto_subscribe(session_base& s, reply_to reply, uint32_t& due);
+// Subscribes to the filters of topics.auto_subscribe, unless the session has them.
+void auto_subscribe(session_base& s);
 // Subscribes in the shards to what the session has brought from another node. Returns how many
 // shards will answer with `reply`.
 uint32_t subscribe_again(session_base& s, reply_to reply);

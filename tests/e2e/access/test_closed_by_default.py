@@ -86,12 +86,6 @@ def test_the_generated_key_stays_until_an_admin_key_is_configured(deploy):
     assert dunlin(node, "api-key")[1].strip() == generated
     assert "http.keys" in (node.data_dir / "closed").read_text()
 
-    (node.data_dir / "admin.key").unlink()
-    assert dunlin(node, "reload")[0] == 0
-    assert status(node, generated) == 401
-    generated = generated_key(node)
-    assert status(node, generated) == 200
-
     configure(viewer, {"name": "ops", "role": "admin", "secret": "a" * 32})
     wait_until(lambda: status(node, generated) == 401, what="the generated key has ended")
     assert dunlin(node, "api-key")[0] == 1
@@ -129,7 +123,9 @@ def test_one_generated_key_works_on_every_node(deploy):
     assert [status(node.start(), first) for node in (other, one)] == [200, 200]
 
     (other.data_dir / "admin.key").unlink()
-    assert dunlin(other, "reload")[0] == 0
+    api = Api(other.http_port)
+    api.key = first
+    assert api.call("POST", "/api/v1/reload")[0] == 200
     second = generated_key(other)
     wait_until(lambda: status(one, second) == 200, what="the new key works")
     assert [status(node, first) for node in nodes] == [401, 401]

@@ -28,7 +28,6 @@ OTHER_ROUTES = {
     "POST /cluster/nodes/{name}/empty",
     "POST /rules/test",
     "POST /rules/{id}/skip",
-    "DELETE /rules/{id}/spool",
     "POST /rules/{id}/dead-letters/retry",
     "DELETE /rules/{id}/dead-letters",
     "POST /connectors/{name}/test",

@@ -1,7 +1,5 @@
 """A denial that MQTT 3.x cannot report is not silent."""
 
-import shutil
-
 import pytest
 
 from kit.operator import dunlin
@@ -71,17 +69,3 @@ def test_another_role_for_a_user_is_such_a_change(deploy):
     change(node, "access", users=[{"name": "back", "password": "pw"}])
     meter(node, "back").publish_acked("orders/7")
     assert reported(node) == [{"role": "default", "client_id": "back", "topic": "orders/7"}]
-
-
-def test_a_restart_with_other_roles_is_such_a_change(deploy):
-    node = start(deploy)
-    node.config["access"] |= {"roles": roles("meter/%u")}
-    for _ in range(2):
-        node.stop()
-        if deploy.database:
-            shutil.rmtree(node.data_dir)
-        node.start().api.key = ADMIN
-        client = meter(node)
-        client.publish_acked("debug/ann")
-        client.publish_acked("meters/ann")
-        assert reported(node) == [{"role": "default", "client_id": "ann", "topic": "meters/ann"}]

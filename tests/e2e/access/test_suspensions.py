@@ -30,12 +30,12 @@ def connect(node, client_id="c", expiry=600):
     return Wire.open(node.port, client_id, 5, clean=False, props=props, user="u1", password="pw")
 
 
-def suspend(deploy, filters=("room/#", "kept"), expiry=600, left=(), qos=1, **config):
+def suspend(deploy, filters=("room/#", "kept"), expiry=600, left=(), **config):
     """The first filter is suspended."""
     node = deploy.single({"access": rights("room/#")} | config)
     c = connect(node, expiry=expiry)
     for topic_filter in filters:
-        assert c.subscribe(topic_filter, qos) == qos
+        assert c.subscribe(topic_filter, 1) == 1
     permit(node, *left)
     await_suspended(node, "c", filters[0])
     return node, c, Wire.open(node.port, "p", 5)
@@ -78,31 +78,22 @@ def test_the_order_lasts_while_messages_keep_coming(deploy):
         sending.result()
 
 
-@pytest.mark.parametrize("qos", [1, 2])
-def test_the_order_outlasts_a_crash(deploy, qos):
-    node, c, p = suspend(deploy, qos=qos)
+def test_the_order_outlasts_a_crash(deploy):
+    node, c, p = suspend(deploy)
     sent = list(numbered("room/a", 30))
-    for message in sent[:20]:
-        p.publish_acked(*message, qos)
+    burst(p, sent[:20])
     assert received(c, p, "kept") == []
-    p.publish_acked("kept", "open", qos)
-    unanswered = c.expect("publish")
-    for message in sent[20:25]:
-        p.publish_acked(*message, qos)
     p.publish_acked("nobody", retain=True)  # a sync
     node.kill9()
     p = Wire.open(node.start().port, "p", 5)
-    for message in sent[25:]:
-        p.publish_acked(*message, qos)
+    burst(p, sent[20:])
     permit(node, "room/#")
     c = connect(node)
-    got = []
-    while not got or got[-1] != sent[-1]:
+    got = {}
+    while len(got) < len(sent):
         if (m := c.take()).topic == "room/a":
-            got.append((m.topic, m.payload.decode()))
-        elif qos == 2 and m.payload == b"open":
-            assert m.pid == unanswered.pid
-    assert list(dict.fromkeys(got)) == sent
+            got[m.topic, m.payload.decode()] = True
+    assert list(got) == sent
 
 
 def test_a_fleet_gets_what_it_has_missed(deploy):
@@ -122,38 +113,16 @@ def test_a_fleet_gets_what_it_has_missed(deploy):
         assert [c.take().payload for _ in range(2)] == [b"missed", b"later"]
 
 
-DOWN = [{"id": "down", "type": "inbound", "topic": "room", "queue": "down"}]
-
-
-def relabel(node, route, shown):
-    properties = {"mqttSecondTopic": route, "mqttRealTopic": shown, "qoslevel": "1"}
-    node.api.queue_put("down", route, properties)
-
-
-def test_only_the_relabeled_messages_of_the_suspended_subscription_wait(deploy):
-    node, c, _ = suspend(deploy, ["room/a", "room/b"], left=["room/b"], rules=DOWN)
-    for route, shown in ("/a", "room/b"), ("/b", "room/a"), ("/p2p/c", "room/a"):
-        relabel(node, route, shown)
-    passed = {m.payload: m.props for m in (c.take(), c.take())}
-    assert passed.keys() == {b"/b", b"/p2p/c"} and "dunlinRoute" not in str(passed)
+def test_a_relabeled_message_waits_unless_it_is_point_to_point(deploy):
+    rules = [{"id": "down", "type": "inbound", "topic": "room", "queue": "down"}]
+    node, c, _ = suspend(deploy, rules=rules)
+    for route in ("/a", "/p2p/c"):
+        properties = {"mqttSecondTopic": route, "mqttRealTopic": "shown", "qoslevel": "1"}
+        node.api.queue_put("down", route, properties)
+    assert c.take().payload == b"/p2p/c"
     await_equal(lambda: node.api.metrics()["dunlin_messages_refused_total", ()], 1)
     permit(node, "room/#")
     assert c.take().payload == b"/a"
-
-
-def test_its_end_deletes_only_its_own_relabeled_messages(deploy):
-    config = {"rules": DOWN, "limits": {"queue_messages_max": 20}}
-    node, c, p = suspend(deploy, ["room/a", "room/b"], left=["room/b"], **config)
-    go_offline(deploy, c)
-    relabel(node, "/a", "room/b")
-    relabel(node, "/b", "shown")
-    await_equal(lambda: queued(node), 2)
-    burst(p, numbered("room/a", 10))
-    await_suspended(node, "c")
-    await_equal(lambda: queued(node), 1)
-    node.stop()
-    c = connect(node.start())
-    assert received(c, Wire.open(node.port, "p", 5), "room/b") == [("shown", "/b")]
 
 
 def test_a_permission_for_a_group_does_not_open_the_topic(deploy):
@@ -349,23 +318,6 @@ def test_a_suspended_exchange_of_qos_2_frees_its_identifier(deploy, topic_filter
             p.publish_acked("nobody", retain=True)  # a sync
             getattr(node, ending)()
             p = Wire.open(node.start().port, "p", 5)
-    c.ack("pubcomp", suspended)
-    c.ack("pubrec", permitted)
-    assert c.expect("pubrel").pid == permitted
-    c.ack("pubcomp", permitted)
-    assert received(c, p, "kept") == []
-    permit(node, "room/#")
-    assert c.take().topic == "room/a"
-    assert received(c, p, "kept") == []
-
-
-def test_interrupted_reconnects_add_no_copy_of_qos_2(deploy):
-    node, p, (permitted, suspended) = with_open_exchanges(deploy, "room/#", ["kept", "room/a"])
-    for repeats in (True, True, False):
-        c = connect(node)
-        assert [c.expect(kind).pid for kind in ("publish", "pubrel")] == [permitted, suspended]
-        if repeats:
-            go_offline(deploy, c)
     c.ack("pubcomp", suspended)
     c.ack("pubrec", permitted)
     assert c.expect("pubrel").pid == permitted

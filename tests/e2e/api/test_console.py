@@ -82,7 +82,7 @@ def test_a_dead_letter_is_tried_again(node, page, tmp_path):
     heater = Wire.open(node.port, "heater", 5, **APP)
     page.click("Retry all")
     assert heater.take().payload == b"turn on"
-    page.see("1 message queued for another attempt")
+    page.see("1 message retried")
     wait_until(lambda: "dead letters" not in troubles(), what="the trouble is over")
 
 

@@ -69,7 +69,7 @@ def test_the_life_of_a_user(nodes, window, tmp_path):
     connect(generated).disconnect()
 
     page.click("Audit log")
-    await_column(page, "Subject", [name, f"{name}\npermanent", "meter", name, "rooms/#", name])
+    await_column(page, "Subject", ["", name, "meter", "", "rooms/#", name])
     show(page, tmp_path, "audit")
     assert get(nodes[1], "audit", cluster="true", kind="secret_read")["changes"] == []
     assert page.run("document.images.length") == 1 and page.failed_requests == []

@@ -66,7 +66,7 @@ def test_searches_ignore_spaces_and_case(nodes, page):
         ("clients", "Client ID contains", "Client ID", ["Charger-É1", "CHARGER-É2"]),
         ("users", "Name contains", "User", ["Charger-Owner"]),
         ("bans", "Name, address", "Banned", ["Charger-9"]),
-        ("audit", "Key, address", "Subject", ["Charger-9\npermanent", "Charger-Owner"]),
+        ("audit", "Key, address", "Subject", ["Charger-9", "Charger-Owner"]),
     ):
         go_to(page, place)
         search(page, field, "nothing")

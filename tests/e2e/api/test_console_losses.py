@@ -194,7 +194,7 @@ def test_a_grant_says_what_it_replaces(node, page):
     page.click("Replace")
     page.see("The grant for safe is replaced.")
     grant("allow")
-    page.see('The rule "deny publish" for safe stays, and a denial wins.')
+    page.see('Its grant "deny publish" stays, and a denial wins.')
 
 
 def test_a_restart_leaves_no_false_facts(deploy, window):
@@ -275,7 +275,7 @@ def test_the_dead_letters_of_a_removed_rule_stay_in_reach(deploy, hook, window, 
     hook.status_for = lambda items: 200
     page.click("Retry all", times=2)
     await_equal(lambda: near.api.dead_letters("up"), [])
-    page.see("5 messages queued for another attempt.")
+    page.see("5 messages retried.")
     publish(near, "a/1", 1)  # it follows the retried ones
     assert sorted(m["payload"] for m in kit.webhook.accepted(hook, "up", 6)) == [*"001234"]
 

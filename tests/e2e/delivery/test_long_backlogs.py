@@ -26,17 +26,6 @@ def send(node, numbers, size=100, topic="up/x"):
     burst(clean(node, "fleet"), ((topic, str(n).ljust(size)) for n in numbers))
 
 
-def offer(node, numbers, size, topic):
-    """Like send(), to receivers that may drop. Returns how many messages they have taken."""
-    fleet = clean(node, "fleet")
-    fleet.send(
-        b"".join(wire.publish(topic, str(n).ljust(size), 5, 1, fleet.next_pid()) for n in numbers)
-    )
-    reasons = [fleet.expect("puback").reason for _ in numbers]
-    assert set(reasons) <= {0, 0x97}
-    return reasons.count(0)
-
-
 def leave(deploy, node, client_id, topic_filter):
     offline(node, client_id, topic_filter)
     wait_until(lambda: not deploy.database or owners(deploy.database) == "0", what="released")
@@ -115,11 +104,10 @@ def test_the_longest_queues_stop_first(deploy):
 
     kept = []
     for n in range(4):
-        before, accepted = dropped(node), 0
+        before = dropped(node)
         for first in range(0, 1500, 20):
-            accepted += offer(node, range(first, first + 20), size, f"up/{n}")
-        assert accepted == 1500 - (dropped(node) - before)
-        kept.append(accepted)
+            send(node, range(first, first + 20), size, f"up/{n}")
+        kept.append(1500 - (dropped(node) - before))
     assert 0.4 * store_bytes < kept[0] * size < 0.65 * store_bytes
     assert kept == sorted(kept, reverse=True)
 
@@ -128,59 +116,6 @@ def test_the_longest_queues_stop_first(deploy):
     send(node, range(100), topic="lamp")
     assert take(stored(node, "lamp"), 100) == list(range(100))
     assert take(stored(node, "abandoned0"), 500)[:500] == list(range(500))
-
-
-@pytest.mark.parametrize("abandoned", ["old/{}", "$share/undeclared/old/{}"])
-def test_abandoned_queues_leave_a_declared_group_its_part(deploy, abandoned):
-    store_bytes, size, queues = 64 << 20, 220_000, 7
-    node = with_store_of(deploy, store_bytes, DECLARED)
-    for n in range(queues):
-        leave(deploy, node, f"abandoned{n}", abandoned.format(n))
-    leave(deploy, node, "lamp", "lamp")
-    device = clean(node, "device")
-    for n in range(queues):
-        codes = (device.publish_acked(f"old/{n}", "x" * size) for _ in range(store_bytes // size))
-        assert 0x97 in codes  # stops there
-
-    def use():
-        facts = json.loads(node.api.get("/api/v1/node")[1])
-        return facts["storeBytes"] / facts["storeBytesMax"]
-
-    wait_until(lambda: use() > 0.75, what=use)
-    assert use() < 0.85  # each may still have 1 MiB
-    status = dunlin(node, "status")[1]
-    assert re.search(r"\nstore +5\d\.\d MB of 67\.1 MB", status), status
-    assert "nearly full" in status
-    jobs = store_bytes // 40 // size
-    assert [device.publish_acked("up/x", "x" * size) for _ in range(jobs)] == [0] * jobs
-    send(node, range(10), 10_000, "lamp")
-    assert take(stored(node, "lamp"), 10) == list(range(10))
-
-
-def test_a_declared_group_does_not_confine_sessions_to_short_queues(deploy):
-    store_bytes, size = 64 << 20, 100_000
-    node = with_store_of(deploy, store_bytes, DECLARED)
-    leave(deploy, node, "backend", "reports")
-    for first in range(0, 510, 10):  # to over three quarters
-        send(node, range(first, first + 10), size)
-    for n in range(16):
-        send(node, [n], size, "reports")
-    assert take(stored(node, "backend"), 16) == list(range(16))
-
-
-def test_expired_messages_between_lasting_ones_give_their_room_back(deploy):
-    node = deploy.single({})
-    leave(deploy, node, "backend", "up/#")
-    device, lasting = clean(node, "device"), range(0, 200, 10)
-
-    def report(n):
-        expiry = None if n in lasting else {"message_expiry": 1}
-        return wire.publish("up/x", str(n), 5, 1, device.next_pid(), props=expiry)
-
-    device.send(b"".join(map(report, range(200))))
-    assert {device.expect("puback").reason for _ in range(200)} == {0}
-    await_equal(lambda: total([node], "dunlin_messages_expired_total"), 180)
-    assert take(stored(node, "backend"), len(lasting)) == list(lasting)
 
 
 def test_a_cap_also_stops_a_queue_that_is_long_already(deploy):

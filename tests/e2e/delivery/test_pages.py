@@ -143,15 +143,14 @@ def test_a_room_takes_no_memory_and_stores_each_payload_once(deploy, members, co
         assert take(stored(node, name), count) == list(range(count))
 
 
-@pytest.mark.parametrize(("window", "are_members"), [(2, False), (65_535, False), (65_535, True)])
-def test_a_returning_fleet_stays_within_the_message_memory(deploy, window, are_members):
+@deployments(DISK)
+@pytest.mark.parametrize("window", [2, 65_535])
+def test_a_returning_fleet_stays_within_the_message_memory(deploy, window):
     budget, count = 16 << 20, 100
     node = deploy.single({"limits": {"kept_memory_bytes": budget}})
     names = [f"device{n}" for n in range(60)]
     for name in [*names, "backend"]:
         offline(node, name, "all")
-        if are_members:
-            offline(node, name, "$share/pool/jobs")
     send(node, range(count), "all", 10_000)
     restart(node, "kill9")
     fleet = [windowed(node, name, window) for name in names]
@@ -166,25 +165,6 @@ def test_a_returning_fleet_stays_within_the_message_memory(deploy, window, are_m
     # With the memory of the others, the last one fills its window without acknowledging.
     rest = range(1, min(window, count))
     assert [int(fleet[-1].recv().payload) for _ in rest] == list(rest)
-
-
-@deployments(DISK)
-def test_offline_backlogs_take_no_part_of_the_memory_for_reading(deploy):
-    budget, batch = 16 << 20, 100
-    node = deploy.single({"limits": {"kept_memory_bytes": budget}})
-    names = [f"device{n}" for n in range(100)]
-    for name in [*names, "backend"]:
-        offline(node, name, "all")
-    send(node, range(batch), "all", 1000)
-    restart(node, "stop")
-    for name in names:
-        device = windowed(node, name, 1)
-        device.recv()
-        device.go_offline()
-    burst(clean(node, "state"), ((f"state/{n}", bytes(100_000)) for n in range(80)), retain=True)
-    wait_until(lambda: metric(node, "kept_memory_bytes") > budget // 2, what="half of the memory")
-    backend = stored(node, "backend")
-    assert [int(backend.recv().payload) for _ in range(batch)] == list(range(batch))
 
 
 @deployments(DISK)
@@ -247,21 +227,6 @@ def test_expired_messages_leave_pages_that_have_lasting_ones(deploy, is_group):
     if is_group:
         backend.subscribe("$share/pool/up/#", 1)
     assert take(backend, 8020) == list(range(8020))
-
-
-@deployments(DISK)
-def test_a_group_counts_what_expires_in_the_pages_of_a_member(deploy):
-    node = deploy.single(SMALL)
-    offline(node, "member", "$share/pool/up/#")
-    send(node, range(8000))
-    await_pages(node, 1)
-    publisher, expiry = clean(node, "meter"), {"message_expiry": 2}
-    for _ in range(10):
-        pids = [publisher.publish("up/x", "-1", 1, props=expiry) for _ in range(99)]
-        pids.append(publisher.publish("up/x", "0", 1))
-        assert [publisher.expect("puback").pid for _ in pids] == pids
-    await_equal(lambda: metric(node, "messages_expired_total"), 990)
-    await_equal(lambda: json.loads(node.api.get("/api/v1/shares")[1])["shares"][0]["dropped"], 990)
 
 
 @deployments(DISK)

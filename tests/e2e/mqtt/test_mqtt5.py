@@ -6,8 +6,6 @@ import pytest
 from kit import wire
 from kit.wire import Wire
 
-CONFIG = {"limits": {"topic_alias_client_max": 16}}
-
 
 def pair(broker, uid, **connect_arguments):
     return (Wire.open(broker.port, f"{uid}s", 5, **connect_arguments), Wire.open(broker.port, f"{uid}p", 5))

@@ -51,7 +51,7 @@ def test_clients_are_listed_shown_and_ended(make_node):
 
 def test_retained_messages_are_listed_and_deleted(make_node):
     node = make_node()
-    assert dunlin(node, "retained", "list")[1] == "no message is retained\n"
+    assert dunlin(node, "retained", "list")[1] == "no message is retained for #\n"
     p = Wire.open(node.port, "p", 5)
     for n in range(1500):  # more than a page
         p.publish(f"old/{n}", "12345", retain=True)

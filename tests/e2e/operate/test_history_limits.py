@@ -41,8 +41,7 @@ def drops(node, client, **query):
 
 def test_added_properties_are_omitted_where_they_do_not_fit(deploy, collector):
     spans = {"endpoint": collector.url, "sample_ratio": 1}
-    limits = {"topic_alias_client_max": 16}
-    near, far = with_history(deploy, {**COMMANDS, "opentelemetry": spans, "limits": limits})
+    near, far = with_history(deploy, {**COMMANDS, "opentelemetry": spans})
     context = {"traceparent": f"00-{'1' * 32}-{'2' * 16}-00", "tracestate": "a=b"}
     for name, aliases in (("a", 0), ("b", 5)):
         small = device(near, name, maximum_packet_size=200, topic_alias_maximum=aliases)

@@ -79,35 +79,6 @@ CREATE FUNCTION public.no_space() RETURNS trigger LANGUAGE plpgsql AS
 CREATE TRIGGER no_space BEFORE INSERT ON dunlin.chunk FOR EACH ROW EXECUTE FUNCTION no_space()"""
 
 
-def test_draining_and_ending_sessions_delete_messages_from_a_full_disk(database, make_node):
-    node = make_node(database.config())
-    for name in ("drained", "stuck", "abandoned"):
-        offline(node, name, "old")
-    offline(node, "late", "new")
-    publisher = clean(node, "p")
-    for n in range(50):
-        assert publisher.publish_acked("old", str(n)) == 0
-    drained, stuck = stored(node, "drained"), stored(node, "stuck")
-    stuck.expect("publish")
-    database.sql(DISK_FULL)
-    assert drained.take().payload == b"0"  # its progress may travel with the next message
-    publisher.publish("new", "waits", 1)
-    wait_until(lambda: "disk is full" in troubles(node), what=lambda: troubles(node))
-
-    def await_chunks(count):
-        await_equal(lambda: int(database.sql("SELECT count(*) FROM dunlin.chunk")), count)
-
-    assert [int(drained.take().payload) for _ in range(49)] == list(range(1, 50))
-    await_chunks(100)
-    for name in ("stuck", "abandoned"):
-        assert dunlin(node, "clients", "end", name)[0] == 0
-    await_chunks(0)
-    database.sql("DROP TRIGGER no_space ON dunlin.chunk")
-    assert publisher.expect("puback").reason == 0
-    assert database.sql("SELECT sum(messages), min(bytes) FROM dunlin.session") == "1|0"
-    assert stored(node, "late").take().payload == b"waits"
-
-
 @pytest.mark.parametrize(
     "fault, repair, advice",
     [

@@ -86,10 +86,8 @@ def test_abandoned_sessions_leave_room_for_short_queues(database, make_node, ses
     await_offline(database)
     backend, publisher = stored(node, "backend"), clean(node, "p")
     backend.subscribe("orders", 1)
-    codes = [
-        publisher.publish_acked(f"logs/{n % sessions}", str(n).ljust(20_000)) for n in range(120)
-    ]
-    assert set(codes) == ({0, 0x97} if policy == "drop_new" else {0})
+    for n in range(120):
+        assert publisher.publish_acked(f"logs/{n % sessions}", str(n).ljust(20_000)) == 0
     assert total(database) < bytes_max
     assert get(node, "clients/abandoned0")["lastDropReason"] == "queue_full"
     if sessions > 3:

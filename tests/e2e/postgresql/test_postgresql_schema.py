@@ -14,12 +14,7 @@ pytestmark = pytest.mark.dunlin
 TOOL = RELEASES.parents[1] / "tools/schema.py"
 
 # The names of the migrations that were added after the last release.
-UNRELEASED: set[str] = {
-    "99_o_full_volume.sql",
-    "99_o_rotated_logins.sql",
-    "99_p_denied_delayed.sql",
-    "99_t_queues_at_risk.sql",
-}
+UNRELEASED: set[str] = {"99_o_rotated_logins.sql", "99_p_denied_delayed.sql"}
 
 
 def released_migrations() -> list[tuple[str, ...]]:

@@ -114,7 +114,7 @@ def test_the_migration_that_waits_for_a_vacuum_holds_up_no_node(database, make_n
         assert clean(running, "p").publish_acked("t", "x") == 0
         database.sql(rename("99_d_backlogs.sql", "hidden"))
     starting.await_ready()
-    assert "cost_delay=0" in database.sql(options) and "threshold=2000" in database.sql(options)
+    assert "cost_delay=0" in database.sql(options) and "threshold=20000" in database.sql(options)
 
 
 @pytest.mark.parametrize(

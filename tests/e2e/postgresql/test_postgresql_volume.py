@@ -201,21 +201,6 @@ def test_a_burst_of_broadcasts_shares_rows_and_keeps_its_order(database, make_no
         assert [device.take().payload.decode() for _ in own] == own
 
 
-def test_a_long_burst_is_divided_into_chunks_and_may_end_with_a_shared_body(database, make_node):
-    node = make_node(database.config())
-    offline(node, "device", "all")
-    wait_until(lambda: owners(database) == "0", what="released")
-    copy_session(database, "device", 39)
-    payloads = [str(n).ljust(400) for n in range(100)] + ["last".ljust(10_000)]
-    burst(clean(node, "p"), (("all", p) for p in payloads))
-    facts = """SELECT max(count) < 50, count(body),
-        bool_and(size = length(messages) + coalesce(length(message), 0))
-        FROM dunlin.chunk LEFT JOIN dunlin.body ON id = body"""
-    assert database.sql(facts) == "t|40|t"
-    device = stored(node, "device")
-    assert [device.take().payload.decode() for _ in payloads] == payloads
-
-
 def test_a_publisher_gets_its_turn_between_two_broadcasts(database, make_node):
     node = make_node(database.config())
     offline(node, "device", "all")

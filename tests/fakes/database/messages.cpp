@@ -242,12 +242,12 @@ inbox::poll_result tables::poll(int32_t n, const inbox::poll_request& r) const {
     for (const auto& [queue, last] : l.appended) p.announced.push_back({queue, last});
   }
   size_t poll_bytes = 0;
-  for (const auto& [queue, after, pages, bytes_max] : r.fetches) {
+  for (const auto& [queue, after, pages] : r.fetches) {
     const chunks& all = chunks_of(queue);
     size_t messages = 0, bytes = 0;
     for (auto k = all.upper_bound(after); k != all.end(); ++k) {
       if (messages / pages >= shared_store::page_messages ||
-          bytes / pages >= shared_store::page_bytes || bytes >= bytes_max)
+          bytes / pages >= shared_store::page_bytes)
         break;
       const bool fits = poll_bytes < shared_store::poll_bytes;
       p.fetched.push_back({queue, k->first, fits ? k->second.count : 0, k->second.member,

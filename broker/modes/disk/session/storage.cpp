@@ -8,9 +8,9 @@
 #include "broker/modes/disk/session/stored_connections.hpp"
 #include "broker/modes/disk/session/stored_exchanges.hpp"
 #include "broker/modes/disk/session/stored_wills.hpp"
+#include "broker/operate/receiver_backlog.hpp"
 #include "broker/routing/store/kept_records.hpp"
 #include "broker/session/client_host.hpp"
-#include "broker/session/subscriber/backlog_census.hpp"
 #include "broker/session/subscriber/disk_queue.hpp"
 
 namespace dunlin {
@@ -20,10 +20,7 @@ disk_queue backlog_of(client_host& s) { return {s, s.deliveries()}; }
 
 }  // namespace
 
-void disk_storage::head_changed(session_base& s) {
-  store_head(s);
-  if (!s.connection()) stop_reading_on_disk(s);
-}
+void disk_storage::head_changed(session_base& s) { store_head(s); }
 
 bool disk_storage::subscription_changed(session_base& s, std::string_view filter,
                                         const core::subscription* wanted, bool) {
@@ -85,6 +82,7 @@ void disk_storage::when_stored(session_base& s, attach_connection&& response) {
 
 void disk_storage::erase(client_host& s, core::tally& t) {
   backlog_of(s).clear(t);
+  node_.disk->listed_backlogs(s.home().index()).erase(s.status().queue);
   end_storing(s);
   stored_exchanges::remove(s);
 }
@@ -144,14 +142,30 @@ bool disk_storage::set_aside(client_host& s, const core::delivery& d) {
 
 void disk_storage::return_set_aside(client_host& s) {
   backlog_of(s).return_set_aside();
-  backlog_census::note(s);
+  note_length(s);
+}
+
+void disk_storage::note_length(session_base& s) {
+  store::node_store::listed& listed = node_.disk->listed_backlogs(s.home().index());
+  const core::outgoing& front = s.state().to_client;
+  if (front.queued_messages() == 0 && listed.empty() &&
+      node_.disk->long_queues(s.home().index()).empty()) [[likely]]
+    return;
+  const amount length = backlog(s) += {front.queued_messages(), front.queued_bytes()};
+  if (!length.exceeds(operate::receiver_backlog::length_min)) {
+    listed.erase(s.status().queue);
+    return;
+  }
+  auto& own = listed[s.status().queue];
+  if (own.bytes == 0) own.client_id = s.status().client_id;
+  own.bytes = length.bytes;
 }
 
 void disk_storage::progress(session_base& s, core::tally& t) {
   if (t.refused > 0) [[unlikely]]
     store_set_aside(s, t);
   store_progress(s, t);
-  backlog_census::note_if_queued(s, !node_.disk->long_queues(s.home().index()).empty());
+  note_length(s);
   if ((s.hook() || t.sent[2] > 0) && node_.disk->keeps_exchanges()) [[unlikely]]
     stored_exchanges::of(s).progress(t);
 }

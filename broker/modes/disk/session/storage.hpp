@@ -25,6 +25,8 @@ class disk_storage final : public session_storage {
   // The sessions that have left the process before it stops, by queue.
   using checkpoints = std::vector<std::pair<uint64_t, store::checkpoint>>;
   checkpoints take_unloaded();
+  // Keeps node_store::listed_backlogs() up to date.
+  void note_length(session_base& s);
 
   bool is_durable() const override { return true; }
   bool has_group_queues() const override { return node_.queues != nullptr; }

@@ -17,10 +17,9 @@
 #include "broker/mqtt/topic.hpp"
 #include "broker/routing/shard.hpp"
 #include "broker/routing/store/records.hpp"
-#include "broker/session/connect/unwanted_messages.hpp"
+#include "broker/session/connect/changed_rights.hpp"
 #include "broker/session/connect/withheld.hpp"
 #include "broker/session/ownership/registry.hpp"
-#include "broker/session/subscriber/backlog_census.hpp"
 #include "broker/session/subscriber/disk_queue.hpp"
 #include "broker/session/subscriber/shared_return.hpp"
 
@@ -118,7 +117,7 @@ session& restore(registry& r, store::stored_session s) {
     drop_p2p_messages(made);
     store_head(made);
   }
-  backlog_census::note(made);
+  disk_storage::of(made.node()).note_length(made);
   return made;
 }
 

@@ -159,10 +159,12 @@ class disk_store final : public node_store {
   int64_t alive_ms_ = 0;       // wall clock: when the store has noted the time
   clock::time_point room_at_;  // when it looks at the disk again
   bool has_room_ = true;
-  storage::ballast ballast_;
   bool has_paged_format_ = false;  // the file `format` says so
   uint64_t freed_bytes_ = 0;       // by pages, since the last flush
   uint64_t peak_bytes_ = 0;        // of pages and the log, likewise
+  // Steady traffic frees bytes of the log all the time, but does not shrink it by so much.
+  uint64_t shrunk_bytes_min_ = 0;
+  clock::time_point flush_at_;
   bool has_repair_note_ = false;  // it stays until the effect of the repair is on the disk
   std::vector<uncommitted> uncommitted_;
   clock::time_point postponed_until_;  // at most
@@ -205,6 +207,7 @@ absl::Status disk_store::open(bool was_repaired) {
   const int64_t offset_ms = ledger::time_at_start(alive, wall_ms_()) - broker_ms();
   ledger_.emplace(offset_ms, reader_of(db_, offset_ms, last_read_),
                   storage::share_of_volume(path_, 32, segments::waste_bytes_max));
+  shrunk_bytes_min_ = storage::share_of_volume(path_, 256, 16 << 20);
   if (auto s = load(family::meta); !s.ok()) return s;
   auto queues = std::async(std::launch::async, [this] { return load(family::segments); });
   for (const family f : {family::sessions, kept_family, messages_family})
@@ -287,13 +290,6 @@ void disk_store::look_at_room() {
   // second reserve, and take only a part of the rest at once.
   const uint64_t spare = disk.available - std::min<uint64_t>(disk.available, 2 * reserve);
   ledger_->set_room_for_pages(spare / 8);
-  count_.paging_waits = spare == 0 && ledger_->pages().has_unwritten();
-  // With it, a large backlog can be deleted even when other programs have taken the reserve.
-  const uint64_t ballast_bytes = std::min<uint64_t>(disk.capacity / 32, 320 << 20);
-  if (count_.disk_bytes < ballast_bytes / 2)
-    ballast_.release();
-  else if (count_.disk_bytes >= ballast_bytes && spare >= 2 * ballast_bytes)
-    ballast_.hold(path_, ballast_bytes);
   bytes_max_ = most;
   const uint64_t usable = count_.waiting_bytes + disk.available;
   space_max_ = std::clamp<uint64_t>(usable - std::min(usable, reserve), 1, most);
@@ -321,7 +317,6 @@ clock::time_point disk_store::handle(std::vector<item>& items) {
   for (const item& i : items) db_.check(i.damage);
   peak_bytes_ = std::max<uint64_t>(peak_bytes_, count_.disk_bytes);
   if (!db_.fault().ok()) {
-    ballast_.release();
     if (!recover() || !write_batch()) {
       refuse(items);
       return clock::now() + retry_interval;
@@ -369,14 +364,16 @@ clock::time_point disk_store::handle(std::vector<item>& items) {
                                             : wake;
 }
 
-// Steady traffic frees bytes of the log all the time, but does not shrink it by much.
+// Deleted messages keep their space until the deletions are in a table, which RocksDB compacts.
 void disk_store::free_space() {
   constexpr uint64_t freed_bytes_min = 1 << 20;
-  const uint64_t shrunk_bytes = peak_bytes_ - std::min<uint64_t>(peak_bytes_, count_.disk_bytes);
-  if (freed_bytes_ < freed_bytes_min && !db_.is_worth_a_flush(shrunk_bytes)) return;
+  constexpr std::chrono::seconds flush_interval{10};
+  const bool is_worth_it =
+      freed_bytes_ >= freed_bytes_min || count_.disk_bytes + shrunk_bytes_min_ <= peak_bytes_;
+  if (!is_worth_it || clock::now() < flush_at_ || !db_.fault().ok()) return;
   freed_bytes_ = peak_bytes_ = 0;
-  if (!has_room_) ballast_.release();
-  db_.flush_soon();
+  flush_at_ = clock::now() + flush_interval;
+  db_.begin_flush();
 }
 
 // Before the first page is written. If this fails, older versions refuse the ledger's own format.
@@ -454,9 +451,6 @@ void disk_store::refuse(std::vector<item>& items) {
     ledger_->take(std::move(i.what));
     if (i.done) i.done(false);
   }
-  last_read_ = {};
-  if (db_.lock_for_reading().ok()) ledger_->open_without_write(batch_.to_call);
-  for (const auto& f : std::exchange(batch_.to_call, {})) f();
 }
 
 }  // namespace

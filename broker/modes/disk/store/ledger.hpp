@@ -35,7 +35,7 @@ class ledger {
     std::vector<change> changes = {};
     // It must be on the disk before the requests are answered.
     bool durable = false;
-    store::pages::answers to_call = {};  // when it has been written, or has failed
+    store::pages::answers to_call = {};  // when it has been written
   };
 
   // `clock_ms`: as in records.hpp.
@@ -73,7 +73,6 @@ class ledger {
   // The files were repaired while the node ran.
   void note_repair();
   batch next();
-  void open_without_write(store::pages::answers& to_call) { pages_.open_without_write(to_call); }
   // The next batch has changes, even without a request.
   bool has_work() const { return pages_.has_work() || !discards_.empty(); }
 

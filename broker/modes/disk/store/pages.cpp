@@ -1,5 +1,7 @@
 #include "broker/modes/disk/store/pages.hpp"
 
+#include <absl/container/flat_hash_set.h>
+
 #include <algorithm>
 #include <memory>
 #include <tuple>
@@ -171,9 +173,7 @@ void pages::write_open_pages() {
 void pages::open_some(answers& to_call) {
   constexpr size_t pages_max = 64;
   size_t opened = 0;
-  const auto is_unwritten = [this](uint64_t page) {
-    return unwritten_.contains(page) || last_parts_.contains(page);
-  };
+  const auto is_unwritten = [this](uint64_t page) { return unwritten_.contains(page); };
   std::erase_if(to_open_, [&](const opening& o) {
     if (opened >= pages_max || disk_.has_failed() || std::ranges::any_of(o.pages, is_unwritten))
       return false;
@@ -184,14 +184,6 @@ void pages::open_some(answers& to_call) {
     to_call.emplace_back([done = o.done, lists] { done(std::move(*lists)); });
     return true;
   });
-}
-
-// Until the next write, a crash leaves these pages closed, with all their messages.
-void pages::open_without_write(answers& to_call) {
-  if (to_open_.empty()) return;
-  records_.merge(last_heads_);
-  write_open_pages();
-  open_some(to_call);
 }
 
 uint64_t pages::order_of(uint64_t number) const {
@@ -294,7 +286,6 @@ void pages::add_part(uint64_t page, page_head& h, page_entries part, used_pieces
   h.parts.push_back(static_cast<uint16_t>(part.entries.size()));
   h.is_open = false;
   records_[page_head_key(page)] = h.encode();
-  last_parts_.insert(page);
 }
 
 // Returns how many parts the openings await. Those of a queue keep their order, on which a restart
@@ -481,9 +472,7 @@ void pages::write_finished_pages() {
 
 void pages::write(segments& log, std::vector<change>& out, answers& to_call) {
   is_stalled_ = false;
-  last_heads_.clear();
-  last_parts_.clear();
-  if (has_work() || !changed_pages_.empty() || !records_.empty() || finished_lists_ > 0) {
+  if (has_work() || !changed_pages_.empty() || finished_lists_ > 0) {
     const uint64_t bytes_before = piece_bytes_;
     write_open_pages();
     rewrite_some(log, out);
@@ -500,7 +489,6 @@ void pages::write(segments& log, std::vector<change>& out, answers& to_call) {
     }
     for (auto& [key, value] : std::exchange(records_, {})) {
       const bool removes = value.empty();
-      if (key.starts_with(page_heads_prefix)) last_heads_[key] = value;
       out.push_back({messages_family, key, std::move(value), removes});
     }
   }

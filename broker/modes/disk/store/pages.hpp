@@ -21,7 +21,6 @@
 #include <absl/container/btree_map.h>
 #include <absl/container/btree_set.h>
 #include <absl/container/flat_hash_map.h>
-#include <absl/container/flat_hash_set.h>
 
 #include <cstdint>
 #include <deque>
@@ -74,10 +73,8 @@ class pages {
   // Entries may take so many more bytes. Then they stay in the log, unless an opening awaits them.
   void set_room(uint64_t bytes) { room_bytes_ = bytes; }
   bool has_unwritten() const { return !to_append_.empty(); }
-  // Adds one step of the work. `to_call`: when that has been written, or has failed.
+  // Adds one step of the work. `to_call`: when that has been written.
   void write(segments& log, std::vector<change>& out, answers& to_call);
-  // Instead of write(), while the last one has not succeeded: opens pages, so that queues drain.
-  void open_without_write(answers& to_call);
   bool has_work() const {
     const bool copies = (has_unwritten() || !to_rewrite_.empty()) && room_bytes_ > 0;
     return copies || !to_open_.empty() || !to_delete_.empty();
@@ -155,9 +152,6 @@ class pages {
   absl::flat_hash_map<uint64_t, copy> copies_;
   size_t copies_kept_ = 0;                                 // by the last cleanup
   absl::flat_hash_map<std::string, std::string> records_;  // of this write(); empty: removed
-  // Of the last write(), which the disk may lack: the heads, and the pages that got new parts.
-  absl::flat_hash_map<std::string, std::string> last_heads_;
-  absl::flat_hash_set<uint64_t> last_parts_;
   uint64_t count_ = 0, waiting_ = 0, in_memory_ = 0, piece_bytes_ = 0;
   uint64_t log_taken_ = 0;  // as of the last write()
   bool is_stalled_ = false;

@@ -173,13 +173,10 @@ void database_queries::read_queue(const std::string& client_id, size_t most, que
   submit({std::move(run), std::move(done)});
 }
 
-void database_queries::take_census(bool volunteers, uint32_t window_max, core::amount cap,
-                                   reply<census> done) {
-  const auto run = [this, volunteers, window_max, cap, done] {
+void database_queries::take_census(bool volunteers, uint32_t window_max, reply<census> done) {
+  const auto run = [this, volunteers, window_max, done] {
     const auto result =
-        call("take_census", postgresql::parameters(db_.node_id(), volunteers, int64_t{window_max},
-                                                   static_cast<int64_t>(cap.messages),
-                                                   static_cast<int64_t>(cap.bytes)));
+        call("take_census", postgresql::parameters(db_.node_id(), volunteers, int64_t{window_max}));
     if (!result.ok()) return result.status();
     const postgresql::row r = (*result)[0];
     census c{.is_reporter = r[0].boolean()};

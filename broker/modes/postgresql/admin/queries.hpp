@@ -61,8 +61,7 @@ class database_queries {
     operate::database_totals totals = {};
     bool is_reporter = false;  // exactly one node counts, and adds the totals to its own gauges
   };
-  // A session with half of `cap` is at risk.
-  void take_census(bool volunteers, uint32_t window_max, core::amount cap, reply<census> done);
+  void take_census(bool volunteers, uint32_t window_max, reply<census> done);
 
   // Any function that can be repeated.
   void execute(const char* function, postgresql::parameters p, reply<postgresql::rows> done);

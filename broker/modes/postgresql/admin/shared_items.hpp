@@ -1,4 +1,4 @@
-// A family of items in the database: the catalog, the bans, the API key or the roles. The node's
+// A family of items in the database: the catalog, the bans, or the generated API key. The node's
 // own copy is a cache that is empty at each start. A change commits here before the API confirms it
 // or a peer receives it, and each node reads the changes of all when a heartbeat reports any. Of
 // two changes of an item the later one wins everywhere. Thread-safe.
@@ -19,7 +19,7 @@ namespace dunlin {
 class shared_items {
  public:
   // 3: sql/functions/joining.sql
-  enum class family : uint8_t { catalog = 1, bans = 2, api_key = 4, roles = 5 };
+  enum class family : uint8_t { catalog = 1, bans = 2, api_key = 4 };
   struct item {
     std::string name;
     uint64_t stamp = 0;

@@ -93,12 +93,7 @@ void database_status::count() {
       report(c->is_reporter ? c->totals : operate::database_totals{});
     counting_ = false;
   };
-  const settings_ptr in_force = node_.shared_settings();
-  const proto::Limits& l = in_force->limits;
-  core::amount cap = core::unlimited;
-  if (in_force->has_queue_cap() && l.queue_full() != proto::Limits::DROP_OLDEST)
-    cap = {l.queue_messages_max(), std::min<uint64_t>(l.queue_bytes_max(), cap.bytes)};
-  queries_.take_census(!node_.draining, l.inflight_max(), cap, counted);
+  queries_.take_census(!node_.draining, node_.shared_settings()->limits.inflight_max(), counted);
 }
 
 void database_status::report(const operate::database_totals& t) {

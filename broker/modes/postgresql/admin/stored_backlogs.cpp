@@ -14,6 +14,7 @@ using operate::receiver_backlog;
 
 receiver_backlog to_backlog(const postgresql::row& r, const topic_settings& topics,
                             const inbox::queue_limits& l) {
+  constexpr uint64_t row_bytes = 128;  // as in space_of()
   const auto count = [&r](size_t at) {
     return static_cast<uint64_t>(std::max<int64_t>(r[at].int64(), 0));
   };
@@ -24,7 +25,6 @@ receiver_backlog to_backlog(const postgresql::row& r, const topic_settings& topi
                      .dropped = count(10)};
   if (!r[7].is_null()) b.oldest_age_s = count(7);
   if (!r[8].is_null()) b.expires_in_s = count(8);
-  if (!r[13].is_null()) b.message_expires_in_s = count(13);
   core::amount capacity{l.messages_max, l.bytes_max};
   core::store_space space{.used = {0, count(11)}, .limit = {core::unlimited.messages, l.space_max}};
   if (const auto shared = r[1].boolean() ? mqtt::parse_shared(b.name) : std::nullopt) {
@@ -35,20 +35,19 @@ receiver_backlog to_backlog(const postgresql::row& r, const topic_settings& topi
     b.blocks = space.is_for_declared_group && own->blocks;
     if (own && (own->queue_messages_max || own->queue_bytes_max)) space = {};
   }
-  space.is_paced = true;  // describe_backlogs() has applied the stop to its capacity
   b.drops_oldest = l.drops_oldest && !b.blocks;
   capacity.bytes = std::min(capacity.bytes, count(12));
   const core::amount base =
       space.has_long_queues() ? core::amount{count(5), count(6)} : core::amount{};
-  b.room = core::room_left_of(b.length, base, capacity, space, inbox::queue_limits::row_bytes);
+  b.room = core::room_left_of(b.length, base, capacity, space, row_bytes);
   return b;
 }
 
 }  // namespace
 
-api::task<operate::backlog_survey> find_stored_backlogs(database_queries& queries,
-                                                        settings_ptr in_force,
-                                                        inbox::queue_limits limits) {
+api::task<std::vector<receiver_backlog>> find_stored_backlogs(database_queries& queries,
+                                                              settings_ptr in_force,
+                                                              inbox::queue_limits limits) {
   postgresql::array<postgresql::key> declared;
   for (const auto& [name, group] : in_force->topics.shared_queues)
     for (const std::string& filter : group.filters)
@@ -56,14 +55,9 @@ api::task<operate::backlog_survey> find_stored_backlogs(database_queries& querie
   const postgresql::rows found = co_await queries.query(
       "describe_backlogs",
       postgresql::parameters(declared, static_cast<int64_t>(limits.total_bytes_max),
-                             limits.counts_spools, static_cast<int64_t>(limits.space_max)));
-  operate::backlog_survey all;
-  for (const postgresql::row r : found) {
-    all.listed.push_back(to_backlog(r, in_force->topics, limits));
-    if (r[14].int64() > 0)
-      all.others = {static_cast<uint64_t>(r[14].int64()),
-                    static_cast<uint64_t>(std::max<int64_t>(r[15].int64(), 0))};
-  }
+                             limits.counts_spools));
+  std::vector<receiver_backlog> all;
+  for (const postgresql::row r : found) all.push_back(to_backlog(r, in_force->topics, limits));
   co_return all;
 }
 

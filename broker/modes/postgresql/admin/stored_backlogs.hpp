@@ -7,8 +7,8 @@
 
 namespace dunlin {
 
-api::task<operate::backlog_survey> find_stored_backlogs(database_queries& queries,
-                                                        settings_ptr in_force,
-                                                        inbox::queue_limits limits);
+api::task<std::vector<operate::receiver_backlog>> find_stored_backlogs(database_queries& queries,
+                                                                       settings_ptr in_force,
+                                                                       inbox::queue_limits limits);
 
 }  // namespace dunlin

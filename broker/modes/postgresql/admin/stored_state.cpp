@@ -1,25 +1,9 @@
 #include "broker/modes/postgresql/admin/stored_state.hpp"
 
-#include <algorithm>
-
 #include "broker/modes/postgresql/admin/stored_backlogs.hpp"
 #include "broker/routing/inbox_gate.hpp"
 
 namespace dunlin {
-
-// As used_space() in sql/functions/backlogs.sql.
-void stored_state::describe_space(api::Node& to) const {
-  const api::Database& d = to.database();
-  const inbox::queue_limits l = sessions_.limits(*node_.shared_settings());
-  const uint64_t spooled = l.counts_spools ? 0 : db_.view().due.spooled_bytes.value_or(0);
-  const double used = std::max(d.queued_bytes() - static_cast<double>(spooled), 0.0) +
-                      d.queued_messages() * inbox::queue_limits::row_bytes;
-  const auto most = static_cast<double>(l.space_max);
-  const bool applies =
-      most > 0 && (d.bytes_max() == 0 || used / most >= d.queued_bytes() / d.bytes_max());
-  to.set_store_bytes(applies ? used : d.queued_bytes());
-  to.set_store_bytes_max(applies ? most : d.bytes_max());
-}
 
 api::task<operate::offline_page> stored_state::offline_clients(operate::client_query what,
                                                                std::string place) {
@@ -41,7 +25,7 @@ api::task<operate::offline_page> stored_state::offline_clients(operate::client_q
   co_return co_await queries_.list(std::move(what), std::move(filters), std::move(place));
 }
 
-api::task<operate::backlog_survey> stored_state::backlogs() {
+api::task<std::vector<operate::receiver_backlog>> stored_state::backlogs() {
   if (status().queued_messages() == 0) co_return {};
   const settings_ptr in_force = node_.shared_settings();
   co_return co_await find_stored_backlogs(queries_, in_force, sessions_.limits(*in_force));

@@ -17,7 +17,6 @@ class stored_state final : public api::database_provider {
       : node_(n), db_(db), status_(status), queries_(status.queries()), sessions_(sessions) {}
 
   api::Database status() const override { return status_.describe(); }
-  void describe_space(api::Node& to) const override;
   api::task<std::optional<operate::stored_client>> find_client(std::string id) override {
     return queries_.find(id);
   }
@@ -36,7 +35,7 @@ class stored_state final : public api::database_provider {
   api::task<api::Shares> shares(api::share_query what) override;
   bool has_share_queues() const override;
   void release_queue(const api::Share& share) override;
-  api::task<operate::backlog_survey> backlogs() override;
+  api::task<std::vector<operate::receiver_backlog>> backlogs() override;
 
  private:
   class share_overview;

@@ -25,10 +25,6 @@ bool is_server_timeout(const absl::Status& s) {
                                     s.message().find("SQLSTATE 25P04") != std::string::npos);
 }
 
-bool is_disk_full(const absl::Status& s) {
-  return absl::IsUnavailable(s) && s.message().find("SQLSTATE 53100") != std::string::npos;
-}
-
 }  // namespace
 
 lane::lane(options o)
@@ -43,8 +39,6 @@ void lane::write(std::string_view function, parameters arguments, write_callback
   };
   read_callback unpacked(std::move(unpack), done.mode);
   unpacked.too_slow = std::move(done.too_slow);
-  unpacked.yields = done.yields;
-  unpacked.no_space = std::move(done.no_space);
   submit({kind::write, std::string(function), std::move(arguments), std::move(unpacked)});
 }
 
@@ -204,7 +198,7 @@ absl::StatusOr<rows> lane::repeat(const call& c, bool& uncertain) {
       return result;
     }
     uncertain = uncertain || absl::IsUnavailable(status);
-    if ((c.done.too_slow && is_server_timeout(status)) || (c.done.yields && is_disk_full(status))) {
+    if (c.done.too_slow && is_server_timeout(status)) {
       if (reported) set_error({});
       return result;
     }
@@ -241,7 +235,7 @@ void lane::execute(call c) {
   c.arguments = std::move(all.add(std::move(c.arguments)));
   bool uncertain = false;
   auto result = repeat(c, uncertain);
-  if ((absl::IsInternal(result.status()) || absl::IsUnavailable(result.status())) && c.writes() &&
+  if ((absl::IsInternal(result.status()) || is_server_timeout(result.status())) && c.writes() &&
       uncertain)
     result = forfeit(result.status());
   const absl::Status status = result.status();
@@ -252,13 +246,10 @@ void lane::execute(call c) {
     result = rows();
   } else if (is_server_timeout(status)) {
     return postpone(status, std::move(c.done.too_slow));
-  } else if (is_disk_full(status) && c.done.no_space) {
-    return postpone(status, std::move(c.done.no_space));
   } else if (absl::IsFailedPrecondition(status) || absl::IsDataLoss(status)) {
     options_.on_fenced(status);
     result = absl::CancelledError(status.message());
-  } else if (is_disk_full(status) ||
-             (absl::IsInternal(status) && c.done.mode == call_mode::postpone)) {
+  } else if (absl::IsInternal(status) && c.done.mode == call_mode::postpone) {
     c.arguments = c.arguments.split_off(leading);
     return postpone(status, [this, c = std::move(c)]() mutable { submit(std::move(c)); });
   } else if (absl::IsInternal(status) && c.done.mode == call_mode::fail) {

@@ -47,10 +47,6 @@ struct completion {
   // If set, a call that the server has cancelled for a timeout is not repeated. It has written
   // nothing, and this is called instead of `done`, after the next beat.
   std::function<void()> too_slow{};
-  // While the disk is full, later calls pass this one, because they may free space. After the next
-  // beat it is repeated, or `no_space` is called instead of `done`. It has written nothing then.
-  bool yields = false;
-  std::function<void()> no_space{};
 };
 
 class lane {

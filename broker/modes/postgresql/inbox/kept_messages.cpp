@@ -164,6 +164,7 @@ void kept_messages::publish_or_hold(int64_t id, core::delayed::entry e) {
   const auto verdict =
       has_expired ? core::author_verdict::drop : co_.node().check_delayed(e, now_ms);
   if (verdict == core::author_verdict::wait && id != 0) {
+    if (e.denied_until_ms == 0) e.denied_until_ms = now_ms + core::denied_wait_ms;
     denied_.emplace_back(id, std::move(e));
     return;
   }

@@ -83,13 +83,9 @@ void reader::flush() {
       askers.emplace_back(wanted.key(), queues_.at(wanted.key()).who);
     }
   const uint64_t free_pages = co_.node().guard.kept.queue_max(false) / shared_store::page_bytes;
-  // A whole fleet may ask before the first answer, so only now is it known what memory is spare.
-  const uint64_t spare = co_.node().guard.kept.spare_for_reads();
-  for (fetch_request& f : r.fetches) {
+  for (fetch_request& f : r.fetches)
     f.pages =
         static_cast<uint32_t>(std::clamp<uint64_t>(free_pages / r.fetches.size(), 1, f.pages));
-    f.bytes_max = std::max(f.bytes_max, spare / r.fetches.size());
-  }
   polling_ = true;
   if (poll_is_due_) next_poll_ms_ = co_.home().now_ms() + idle_poll_interval_ms;
   poll_is_due_ = false;

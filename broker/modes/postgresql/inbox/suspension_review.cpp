@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "broker/modes/postgresql/inbox/subscriptions.hpp"
-#include "broker/session/connect/suspensions.hpp"
+#include "broker/session/connect/changed_rights.hpp"
 
 namespace dunlin::inbox {
 

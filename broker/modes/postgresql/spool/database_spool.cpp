@@ -52,15 +52,6 @@ std::vector<T> take_batch(std::deque<T>& all, const Size& size_of) {
 
 uint64_t unsigned_of(const postgresql::field& f) { return static_cast<uint64_t>(f.int64()); }
 
-rules::spool::entries decode_entries(const absl::StatusOr<postgresql::rows>& rows) {
-  if (!rows.ok()) return rows.status();
-  std::vector<rules::spool_entry> found;
-  for (const postgresql::row r : *rows)
-    found.push_back({unsigned_of(r[1]), unsigned_of(r[2]), static_cast<uint32_t>(r[4].int32()),
-                     r[3].int64(), std::make_shared<const std::string>(r[5].bytes())});
-  return found;
-}
-
 // The arguments of write_spools. A full database still takes the entries that have been answered,
 // and the removals, which make room.
 parameters encode_write(const write_queue::batch& batch, bool is_full) {
@@ -225,7 +216,12 @@ void database_spool::read(const std::string& rule, uint64_t from, uint64_t to, s
   const parameters arguments(source, static_cast<int64_t>(from), static_cast<int64_t>(to),
                              static_cast<int64_t>(std::min(bytes_max, call_bytes_max)));
   auto decode = [answer = std::move(answer)](const absl::StatusOr<postgresql::rows>& rows) {
-    answer(decode_entries(rows));
+    if (!rows.ok()) return answer(rows.status());
+    std::vector<rules::spool_entry> found;
+    for (const postgresql::row r : *rows)
+      found.push_back({unsigned_of(r[1]), unsigned_of(r[2]), static_cast<uint32_t>(r[4].int32()),
+                       r[3].int64(), std::make_shared<const std::string>(r[5].bytes())});
+    answer(std::move(found));
   };
   const auto begin = [this, arguments, decode = std::move(decode)](const absl::Status&) {
     db_.kept().read("read_spool", arguments, decode);
@@ -285,22 +281,6 @@ void database_spool::note_total(std::optional<uint64_t> bytes, bool has_queue_ca
 database_spool::totals database_spool::abandoned() const {
   const std::lock_guard lock(mutex_);
   return abandoned_;
-}
-
-absl::Status database_spool::discard_abandoned(const std::string& rule) {
-  const auto result = await_database<std::string>(db_, [&](auto answer) {
-    db_.kept().write("discard_spools", parameters(text{rule}), std::move(answer));
-  });
-  const std::lock_guard lock(mutex_);
-  if (result.ok()) abandoned_.erase(rule);
-  return result.status();
-}
-
-rules::spool::entries database_spool::peek(const std::string& rule, size_t bytes_max) {
-  return decode_entries(await_database<postgresql::rows>(db_, [&](auto answer) {
-    db_.kept().read("peek_spools", parameters(text{rule}, static_cast<int64_t>(bytes_max)),
-                    std::move(answer));
-  }));
 }
 
 void database_spool::set_abandoned(totals without_rule) {

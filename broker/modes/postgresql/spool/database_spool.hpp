@@ -41,8 +41,6 @@ class database_spool final : public rules::spool {
   absl::StatusOr<rules::spool_state> attach(const std::string& rule) override;
   void detach(const std::string& rule) override;
   totals abandoned() const override;
-  absl::Status discard_abandoned(const std::string& rule) override;
-  entries peek(const std::string& rule, size_t bytes_max) override;
   bool is_short_of_space() const override { return is_short_of_space_; }
   // Refused while the database has store.postgresql.bytes_max.
   void append(const std::string& rule, rules::spool_entry entry, bool durable,

@@ -176,9 +176,9 @@ CREATE TABLE chunk(
   affinity bigint,                      -- in a group: queue_change::affinity
   arrived timestamptz NOT NULL DEFAULT now(),
   PRIMARY KEY (queue, last)
-) WITH (autovacuum_vacuum_scale_factor=0, autovacuum_vacuum_threshold=2000,
-  toast.autovacuum_vacuum_scale_factor=0, toast.autovacuum_vacuum_cost_delay=0,
-  toast.autovacuum_vacuum_threshold=2000);
+) WITH (autovacuum_vacuum_scale_factor=0, autovacuum_vacuum_threshold=20000,
+  toast.autovacuum_vacuum_scale_factor=0, toast.autovacuum_vacuum_threshold=20000,
+  toast.autovacuum_vacuum_cost_delay=0);
 CREATE INDEX chunk_body_idx ON chunk(body) WHERE body IS NOT NULL;
 CREATE INDEX chunk_by_expiry ON chunk(expires_ms, queue, last)
   WHERE expires_ms < '9223372036854775807'::bigint;
@@ -294,9 +294,6 @@ CREATE TABLE census(
   -- An index on the length would slow every append, so the census finds them.
   partial_longest uuid[] NOT NULL DEFAULT '{}'::uuid[],
   longest uuid[] NOT NULL DEFAULT '{}'::uuid[],
-  -- The number of queues at risk, and of their messages. `at_risk` omits those in `longest`.
-  partial_at_risk bigint[],
-  at_risk bigint[],
   PRIMARY KEY (singleton)
 ) WITH (fillfactor=10, autovacuum_vacuum_scale_factor=0, autovacuum_vacuum_threshold=1000);
 
@@ -370,7 +367,7 @@ CREATE TABLE dropped_queue(
   after bigint NOT NULL,                -- the chunks up to this position are gone
   due timestamptz NOT NULL DEFAULT now(),
   PRIMARY KEY (queue)
-) WITH (vacuum_truncate=false);
+);
 CREATE INDEX dropped_queue_due_idx ON dropped_queue(due);
 
 -- Sessions whose rows have caused an error (broker/modes/postgresql/inbox/store/fault_search.hpp).
@@ -406,7 +403,7 @@ CREATE TABLE ended_session(
   expired bigint,
   expired_at timestamptz,
   PRIMARY KEY (queue)
-) WITH (autovacuum_vacuum_scale_factor=0, autovacuum_vacuum_threshold=5000, vacuum_truncate=false);
+) WITH (autovacuum_vacuum_scale_factor=0, autovacuum_vacuum_threshold=5000);
 
 -- One row: the entry of chunk_by_expiry after which sweep_expired() continues.
 CREATE TABLE expiry_sweep(

@@ -46,40 +46,13 @@ TEST(BacklogBoard, TheTimeUntilAStoreIsFullDoesNotDependOnTheAverageSize) {
 }
 
 TEST(BacklogBoard, WarnsOfAHalfFullQueueUnlessItsReceiverSetsTheRate) {
-  EXPECT_EQ(shown({.length = {980, 0}, .room = room_for(1020)}).warning(), "");
-  EXPECT_EQ(shown({.length = {1000, 0}, .room = room_for(1000)}).warning(), "filling");
-  EXPECT_EQ(shown({.is_connected = true, .length = {600, 0}, .room = room_for(400)}).warning(), "");
-  EXPECT_EQ(shown({.is_connected = true, .length = {750, 0}, .room = room_for(250)}).warning(),
+  EXPECT_EQ(shown({.length = {49, 0}, .room = room_for(51)}).warning(), "");
+  EXPECT_EQ(shown({.length = {50, 0}, .room = room_for(50)}).warning(), "filling");
+  EXPECT_EQ(shown({.is_connected = true, .length = {60, 0}, .room = room_for(40)}).warning(), "");
+  EXPECT_EQ(shown({.is_connected = true, .length = {75, 0}, .room = room_for(25)}).warning(),
             "filling");
-  EXPECT_EQ(shown({.length = {1000, 0}, .room = room_for(0)}).warning(), "full");
-  EXPECT_EQ(shown({.drops_oldest = true, .length = {1000, 0}, .room = room_for(0)}).warning(), "");
-}
-
-TEST(BacklogBoard, AQueueFillsOnlyByItsOwnGrowth) {
-  backlog_board board;
-  board.update({{.length = {1000, 0}, .room = room_for(9000)}}, 0);
-  board.update({{.length = {1000, 0}, .room = room_for(500)}}, 10'000);
-  EXPECT_EQ(board.show().backlogs(0).warning(), "");
-  EXPECT_FALSE(board.show().backlogs(0).has_full_in_s());
-  for (const uint64_t now_ms : {20'000, 200'000}) {
-    board.update({{.length = {1001, 0}, .room = room_for(499)}}, now_ms);
-    EXPECT_EQ(board.show().backlogs(0).warning(), "filling");
-  }
-}
-
-TEST(BacklogBoard, TheFullQueuesOfAFleetCountTogether) {
-  std::vector<receiver_backlog> all;
-  all.reserve(12);
-  for (int n = 0; n < 12; ++n)
-    all.push_back({.name = std::to_string(n), .length = {1000, 0}, .room = room_for(0)});
-  all.back().of = receiver_backlog::kind::group;
-  backlog_board board;
-  board.update(all, 0, {.queues = 100, .messages = 700});
-  const Backlogs listed = board.show();
-  EXPECT_EQ(listed.backlogs(0).name(), "11");
-  EXPECT_EQ(std::ranges::count(listed.backlogs(), "full", &Backlog::warning), 1);
-  EXPECT_EQ(listed.queues_at_risk(), 111);
-  EXPECT_EQ(listed.messages_at_risk(), 11'700);
+  EXPECT_EQ(shown({.length = {100, 0}, .room = room_for(0)}).warning(), "full");
+  EXPECT_EQ(shown({.drops_oldest = true, .length = {100, 0}, .room = room_for(0)}).warning(), "");
 }
 
 TEST(BacklogBoard, WarnsBeforeALongQueueExpires) {
@@ -125,8 +98,7 @@ TEST(BacklogBoard, ListsATopicOnlyWhenItsMessagesWillSoonBeDeleted) {
 
 TEST(BacklogBoard, LongerQueuesDoNotHideAFullOne) {
   std::vector<receiver_backlog> all;
-  for (uint64_t n = 1; n <= 20; ++n)
-    all.push_back({.name = std::to_string(n), .length = {1000 * n, n}});
+  for (uint64_t n = 1; n <= 20; ++n) all.push_back({.name = std::to_string(n), .length = {n, n}});
   all[0].room = room_for(0);
   backlog_board board;
   board.update(all, 0);

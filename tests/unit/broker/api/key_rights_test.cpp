@@ -32,8 +32,6 @@ const std::map<std::string, std::string> expected = {
     {"GET /api/v1/rules/{id}/dead-letters", "voa"},
     {"POST /api/v1/rules/{id}/dead-letters/retry", "oa"},
     {"POST /api/v1/rules/{id}/skip", "oa"},
-    {"GET /api/v1/rules/{id}/spool", "oa"},
-    {"DELETE /api/v1/rules/{id}/spool", "oa"},
     {"DELETE /api/v1/rules/{id}/dead-letters", "oa"},
     {"POST /api/v1/connectors/{name}/test", "oa"},
     {"DELETE /api/v1/queues/{topic}", "oa"},

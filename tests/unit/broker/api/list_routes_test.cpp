@@ -148,7 +148,7 @@ TEST_F(ListRoutesTest, RetainedMessagesAreListedAndDeletedByFilter) {
       "{\"messages\":[{\"topic\":\"a/1\",\"qos\":1,\"bytes\":5,\"expiresS\":1.5}],"
       "\"next\":\"a/2\"}\n";
   EXPECT_EQ(ask("GET", "/api/v1/retained").body, told);
-  EXPECT_EQ(asked.filter, "");
+  EXPECT_EQ(asked.filter, "#");
   EXPECT_EQ(deleted, 0u);
   EXPECT_EQ(ask("DELETE", "/api/v1/retained?filter=a/%23&from=a/1").body, told);
   EXPECT_EQ(asked.filter, "a/#");

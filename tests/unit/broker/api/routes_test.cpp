@@ -150,7 +150,7 @@ TEST_F(RoutesTest, TheIndexListsEveryRoute) {
 }
 TEST_F(RoutesTest, MetricsAreTextWithTheRulesIn) {
   node_.fake_rules.all.resize(2);
-  queue_->topics_ = {{.name = "up", .expired_group = "", .groups = {{.name = "g", .lag = 7}}}};
+  queue_->topics_ = {{.name = "up", .groups = {{.name = "g", .lag = 7}}}};
   const std::string body = ask("GET", "/metrics").body;
   EXPECT_TRUE(body.starts_with("rules 2\n")) << body;
   EXPECT_NE(body.find("dunlin_queue_lag{queue=\"up\",group=\"g\"} 7\n"), std::string::npos) << body;
@@ -221,7 +221,7 @@ TEST_F(RoutesTest, TheNodeTellsItsFacts) {
                 "\"reactors\":2,\"state\":\"ready\",\"reasons\":[],"
                 "\"roles\":\"none\",\"storeRefuses\":false,\"configurationRefused\":false,"
                 "\"loginServiceFails\":false,\"jwtKeys\":\"\","
-                "\"storeBytes\":0,\"storeBytesMax\":0,\"messagesIn\":0,\"messagesOut\":0}\n");
+                "\"messagesIn\":0,\"messagesOut\":0}\n");
 }
 TEST_F(RoutesTest, EveryRouteOfTheApiRefusesAnUnknownParameter) {
   size_t refused = 0;
@@ -288,8 +288,7 @@ TEST_F(RoutesTest, RulesAreShownWithPlainNumbers) {
       "\"lastErrorMs\":1700000000123,\"damaged\":0,\"source\":\"api\",\"deadLettersKept\":0,"
       "\"connector\":\"\",\"topics\":[],\"clients\":[],\"omittedProperties\":0,"
       "\"localPrefix\":\"\",\"remotePrefix\":\"\",\"backlog\":0,\"deadLettersDropped\":0,"
-      "\"dropped\":0,\"dropping\":false,\"condition\":\"\",\"filtered\":0,\"unreadable\":0,"
-      "\"removed\":false}\n");
+      "\"dropped\":0,\"dropping\":false,\"condition\":\"\",\"filtered\":0,\"unreadable\":0}\n");
   std::string one = answer_.body;
   one.pop_back();
   EXPECT_EQ(ask("GET", "/api/v1/rules").body, "{\"rules\":[" + one + "],\"notHeard\":[]}\n");
@@ -362,7 +361,6 @@ TEST_F(RoutesTest, QueuesAndTheirGroupsAreShownAndGroupsRemoved) {
        .messages = 9,
        .bytes = 900,
        .expired = 3,
-       .expired_group = "",
        .groups = {{.name = "g", .lag = 7, .delivered = 2, .damaged = 1, .idle_s = 1.5}}}};
   const std::string groups =
       R"("groups":[{"group":"g","lag":7,"delivered":2,"damaged":1,"idleS":1.5}]})";

@@ -47,21 +47,6 @@ TEST(LongQueue, OffersEachPageForFilteringWhateverTheirOrder) {
   EXPECT_EQ(filtered, (std::vector<uint64_t>{5, 6, 8, 9}));
 }
 
-// It would take minutes if each page cost a search of the queue.
-TEST(LongQueue, FiltersEachOfVeryManyPagesByItsNumber) {
-  constexpr uint64_t pages = 200'000;
-  long_queue q;
-  for (uint64_t i = 2; i < pages; ++i) q.add(long_queue::stored{.number = page_name(i ^ 1, 2)});
-  EXPECT_FALSE(q.ask_to_filter(pages));
-  for (uint64_t page = 2; page < pages; ++page) {
-    ASSERT_TRUE(q.ask_to_filter(page));
-    const auto c = q.take_filtered({{}, {}}, [](size_t i) { return i == 0; }, 3);
-    ASSERT_EQ(c.erased.size(), 1u);
-    ASSERT_EQ(c.places.at(0).first < 3, page < 4 || page == 5) << page;
-  }
-  EXPECT_EQ(q.size(), pages - 2);
-}
-
 TEST(LongQueue, MovesTheMessagesOfOneSharedSubscription) {
   long_queue q, moved;
   const auto add = [&q](int n, uint32_t share) {

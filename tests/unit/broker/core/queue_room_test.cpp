@@ -40,19 +40,6 @@ TEST(StoreSpace, TheNumberOfMessagesIsBoundedLikeTheirSize) {
   EXPECT_TRUE(s.takes({100, 0}));
 }
 
-TEST(StoreSpace, LongQueuesStopWhenSessionsHoldTheirPart) {
-  constexpr uint64_t mib = store_space::short_queue_bytes;
-  store_space s{.used = {0, 48 * mib}, .limit = {unlimited.messages, 64 * mib}};
-  EXPECT_FALSE(s.stops(mib - 1));
-  EXPECT_TRUE(s.stops(mib));
-  EXPECT_EQ(room_left_of({1, mib}, {}, unlimited, s).messages({1, 100}), 0u);
-  s.is_paced = true;
-  EXPECT_FALSE(s.stops(mib));
-  s.is_paced = false;
-  s.reserved_bytes = 100;
-  EXPECT_EQ(s.bytes_until_stop(mib), 100u);
-}
-
 TEST(QueueBase, RisesOnlyWhileNobodyIsPacedAndThereIsRoom) {
   queue_base base;
   base.follow({500, 500}, space_with(500), true);

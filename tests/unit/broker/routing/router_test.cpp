@@ -34,7 +34,6 @@ struct fake_sender {
 class RouterTest : public ::testing::Test {
  protected:
   RouterTest() {
-    node_.put({});
     node_.shards.resize(4);
     node_.registries.resize(4);
   }

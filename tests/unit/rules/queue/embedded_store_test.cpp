@@ -74,22 +74,6 @@ TEST_F(EmbeddedStoreTest, OldMessagesGoAndTheUnreadOnesAreCounted) {
   EXPECT_EQ(left[0].body, "4");
 }
 
-TEST_F(EmbeddedStoreTest, TellsWhenAFullTopicWillTakeTheMessagesOfAnExpiredGroup) {
-  limits_.clear_retention_s();
-  limits_.set_messages_max(10);
-  open();
-  send("0");
-  for (const char* group : {"live", "gone"}) ack(group, take(group));
-  for (const char* body : {"1", "2", "3", "4", "5", "6"}) send(body);
-  EXPECT_EQ(topic().expired_group, "");
-  now_ += 49h;
-  ack("live", take("live"));
-  advance(1h);
-  EXPECT_EQ(topic().expired_group, "gone");
-  EXPECT_EQ(topic().unread, 6u);
-  EXPECT_EQ(topic().room_messages, 4u);
-}
-
 TEST_F(EmbeddedStoreTest, MessagesThatNobodyReadAreCountedToo) {
   for (const char* body : {"1", "2", "3"}) send(body);
   take("looks");  // without an acknowledgement
@@ -280,7 +264,6 @@ TEST_F(EmbeddedStoreTest, APurgedTopicGivesItsDiskSpaceBack) {
   ASSERT_GT(bytes_in(dir_.path()), 20u << 20);
   EXPECT_EQ(store_->purge("t", false), 20u);
   commit();
-  store_->sync_when_due();
   EXPECT_TRUE(shrinks_below(dir_.path(), 1 << 20));
 }
 

@@ -27,7 +27,7 @@ cursor::cursor(const positions& at, bool sent_is_estimate, bool stored)
 
 bool cursor::has_room() const {
   return buffer_.size() < size_t{pages_} * shared_store::page_messages &&
-         buffer_bytes_ < std::min(uint64_t{pages_} * shared_store::page_bytes, buffer_bytes_max_);
+         buffer_bytes_ < size_t{pages_} * shared_store::page_bytes;
 }
 
 void cursor::announce(const chunk& c, int64_t offset_ms) {
@@ -36,7 +36,7 @@ void cursor::announce(const chunk& c, int64_t offset_ms) {
   if (c.last <= moved_end_) return;
   if (c.last - c.count == fetched_ && has_room())
     add(c, offset_ms);
-  else if (c.count == 0 || copies_bytes_ >= copies_bytes_max || (!keeps_copies_ && !has_room()))
+  else if (c.count == 0 || copies_bytes_ >= copies_bytes_max)
     fetch_end_ = std::max(fetch_end_, c.last);
   else if (copies_.try_emplace(c.last - c.count, c, offset_ms).second)
     copies_bytes_ += sizeof c + c.messages.size();
@@ -218,10 +218,7 @@ void cursor::send_one(entry e, core::outgoing& to_client, const policy& p, std::
                       core::tally& t) {
   if (was_finished(e.position)) return to_client.skip();
   const bool was_sent = e.position < loaded_.sent;
-  const bool is_released =
-      e.what.qos == 2 &&
-      (e.position < loaded_.released ||
-       std::ranges::binary_search(loaded_finished_, position_range(e.position, e.position)));
+  const bool is_released = e.what.qos == 2 && e.position < loaded_.released;
   const auto dropped = is_released ? nullptr : why_dropped(e, to_client, p);
   if (dropped) {
     ++t.queued;
@@ -379,7 +376,7 @@ positions cursor::at_release(const core::outgoing& to_client) {
           .sent = std::max({loaded_.sent, acked, stored_ ? to_client.end_sequence() : position()})};
 }
 
-std::vector<position_range> cursor::finished_ranges(const core::outgoing& to_client) {
+std::vector<position_range> cursor::finished_ranges(const core::outgoing& to_client) const {
   std::vector<position_range> all;
   const auto add = [&all](uint64_t from, uint64_t to) {
     if (from >= to) return;
@@ -390,15 +387,9 @@ std::vector<position_range> cursor::finished_ranges(const core::outgoing& to_cli
   };
   uint64_t at = finished(to_client);
   if (stored_) {
-    const uint64_t released = released_mark(to_client);
-    for (; at < to_client.end_sequence(); ++at) {
+    for (; at < to_client.end_sequence(); ++at)
       if (to_client.stage_of(at) == stage::done) add(at, at + 1);
-      if (to_client.stage_of(at) == stage::released && at >= released) all.emplace_back(at, at);
-    }
-    for (const auto& [from, to] : loaded_finished_) {
-      if (from == to && from >= at) all.emplace_back(from, to);
-      add(std::max(from, at), to);
-    }
+    for (const auto& [from, to] : loaded_finished_) add(std::max(from, at), to);
     return all;
   }
   for (size_t i = 0; i < taken_.size(); ++i)

@@ -59,11 +59,6 @@ class cursor {
   void note_moved(uint64_t cut, uint64_t next);
   // It fetches while it holds less than so many pages (store.hpp).
   void set_pages(uint32_t pages) { pages_ = pages; }
-  // Lower limits for what it fetches, and for the announced chunks that it keeps beyond that.
-  void limit_memory(uint64_t buffer_bytes, bool keeps_copies) {
-    buffer_bytes_max_ = buffer_bytes;
-    keeps_copies_ = keeps_copies;
-  }
   uint32_t pages() const { return pages_; }
   uint32_t message_bytes() const { return std::max(message_bytes_, 1u); }  // a recent average
 
@@ -115,8 +110,8 @@ class cursor {
   size_t committed(const progress& done, const core::outgoing& to_client, std::string& out);
   positions at_release(const core::outgoing& to_client);
   // What is finished between at_release().acked and .sent. There is at most one range for each open
-  // exchange. An empty range is a position behind .released that only awaits its PUBCOMP.
-  std::vector<position_range> finished_ranges(const core::outgoing& to_client);
+  // exchange.
+  std::vector<position_range> finished_ranges(const core::outgoing& to_client) const;
   // A clean session ends: removes its unacknowledged messages, which the database returns to their
   // groups or counts as dropped. Returns how many.
   size_t withdraw(core::outgoing& to_client);
@@ -186,7 +181,6 @@ class cursor {
 
   const positions loaded_;
   const bool sent_is_estimate_, stored_;
-  bool keeps_copies_ = true;
   bool fetch_is_void_ = false;  // it began before fetch_again()
   std::vector<position_range> loaded_finished_;
   std::optional<uint64_t> loaded_messages_;
@@ -199,7 +193,6 @@ class cursor {
   std::optional<uint64_t> next_at_fetch_;  // while one is under way
   core::ring<entry> buffer_;
   size_t buffer_bytes_ = 0;
-  uint64_t buffer_bytes_max_ = core::unlimited.bytes;
   uint32_t pages_ = 1, message_bytes_ = 0;
   // Announced chunks beyond buffer_, with their offset_ms, by first position. Without them, a
   // session that has fallen behind once would have to fetch every later chunk.

@@ -176,10 +176,6 @@ void session_link::check_waits() {
     inbox_changed();
     session_.end_call();
   }
-  if (std::exchange(awaits_memory_, false)) {
-    inbox_changed();
-    session_.end_call();
-  }
   watch_for_close();
   measure_pace();
   if (session_.state().shares()) offer_room();

@@ -80,7 +80,6 @@ class session_link final : public session_hook, private subscription_rounds::eff
 
   // -- as the hook --
   bool intercept(deliver& d) override;
-  bool sends_retained() const override { return replay_ != nullptr; }
   void window_changed() override;
   bool defers_pubrel(bool known) override;
   void await_commit(uint32_t number) override;
@@ -91,8 +90,6 @@ class session_link final : public session_hook, private subscription_rounds::eff
   bool keeps_receipts() const override { return true; }
   bool defers_pubcomp(uint16_t packet_id, bool known) override;
   bool reads_ahead() const override { return true; }
-  // Otherwise its retry would get Session Present, and the client might never subscribe.
-  void connack_lost() override { is_discarded_ = true; }
   bool defers_close() override;
   void command_write_begins() override { ++command_writes_; }
   void command_write_ended() override {
@@ -133,7 +130,6 @@ class session_link final : public session_hook, private subscription_rounds::eff
   uint64_t known_end() const;  // of the inbox, as far as this node knows
   void inbox_changed();
   bool may_send_from_inbox();
-  uint64_t limit_reads();
   void offer_room();
   bool waits_for_client() const;
   void measure_pace();
@@ -160,7 +156,6 @@ class session_link final : public session_hook, private subscription_rounds::eff
   bool awaits_purge_ = false, lost_subscription_at_connect_ = false;
   bool return_is_due_ = false;    // when aside_writes_ is 0
   bool awaits_copies_ = false;    // until check_waits()
-  bool awaits_memory_ = false;    // likewise
   bool is_discarded_ = false;     // its connection was closed before the CONNACK
   uint32_t groups_to_leave_ = 0;  // in rounds_
   uint32_t command_writes_ = 0;

@@ -121,7 +121,6 @@ void session_link::inbox_changed() {
   if (!session_.connection()) return;
   refill();
   session_.deliveries().update_flow();
-  session_.client_side().check_own_copies();
 }
 
 // While the session leaves a group, the database takes that group's unsent messages back.
@@ -133,25 +132,6 @@ bool session_link::may_send_from_inbox() {
   awaits_lease_ = true;
   request(requests::await_lease{});
   return false;
-}
-
-// Without spare memory, the session reads only what its client takes soon, and at least one chunk.
-// From three quarters of the memory on, that includes the messages in flight. Those of groups do
-// not count, because a worker may await a whole batch. Returns the bytes that the client needs.
-uint64_t session_link::limit_reads() {
-  const guard::kept_memory& kept = session_.node().guard.kept;
-  uint64_t held = 0;
-  if (kept.bytes() >= kept.max_bytes() / 4 * 3 && stored_) {
-    held = session_.state().to_client.in_flight();
-    cursor_.for_each_share_in_flight(session_.state().to_client, [&held](uint32_t) { --held; });
-  }
-  const uint64_t soon = pace_.ahead();
-  const uint64_t needed = held > soon ? 0 : (soon - held) * cursor_.message_bytes() + 1;
-  cursor_.limit_memory(kept.spare_for_reads() > 0 ? core::unlimited.bytes : needed,
-                       !pace_.is_slow());
-  awaits_memory_ = needed == 0 && cursor_.position() < cursor_.next();
-  if (awaits_memory_) check_later();
-  return std::max<uint64_t>(needed, 1);
 }
 
 void session_link::refill() {
@@ -180,9 +160,8 @@ void session_link::refill() {
   if (cursor_.has_waiting()) check_later();
   continue_replay();
   if (!p.sends_inbox) return;
-  const uint64_t needed_bytes = limit_reads();
   if (const auto from = cursor_.begin_fetch())
-    request(requests::fetch_chunks{{granted_.queue, *from, cursor_.pages(), needed_bytes}});
+    request(requests::fetch_chunks{{granted_.queue, *from, cursor_.pages()}});
   if (cursor_.awaits_copies() && !std::exchange(awaits_copies_, true))
     session_.home().timers().set(check_timer_, p.now_ms + 1);  // the next tick of the wheel
 }

@@ -77,7 +77,6 @@ std::pair<append_request, append_request> halves_of(const append_request& r) {
                 [&](const receipt_change& c) { return !c.through || c.before >= last; });
   for (receipt_change& c : front.receipts) c.through = std::min(*c.through, last);
   front.read_mail.clear();
-  front.yields = back.yields = false;  // the caller could not tell what is written
   back.limits.incoming_bytes /= 2;  // the front counts as queued by then
   return {std::move(front), std::move(back)};
 }

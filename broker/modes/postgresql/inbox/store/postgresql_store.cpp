@@ -54,7 +54,6 @@ postgresql::completion<Result> on_success(const attempt& how, F f) {
   };
   postgresql::completion<Result> c(std::move(done), how.mode);
   c.too_slow = how.too_slow;
-  c.yields = how.mode != postgresql::call_mode::trial;
   return c;
 }
 
@@ -66,23 +65,6 @@ bool has_ample_room(const postgresql::database& db, const queue_limits& l) {
   for (const group_capacity& g : l.groups) bytes_max = std::max(bytes_max, g.most.bytes);
   return bytes_max <= l.total_bytes_max / 16 && db.has_lease() &&
          db.health().queued_bytes + l.incoming_bytes + growth_bytes_max <= l.total_bytes_max / 2;
-}
-
-// For append(). Most calls have no runs, and get empty arrays.
-parameters run_parameters(const std::vector<queue_change>& changes) {
-  std::vector<chunk_run> all;
-  std::vector<int32_t> starts;
-  if (std::ranges::any_of(changes, [](const queue_change& c) { return !c.runs.empty(); })) {
-    starts.push_back(0);
-    for (const queue_change& c : changes) {
-      all.insert(all.end(), c.runs.begin(), c.runs.end());
-      starts.push_back(static_cast<int32_t>(all.size()));
-    }
-  }
-  return parameters(named("run_starts", column(starts)),
-                    named("run_ends", column<int32_t>(all, &chunk_run::end)),
-                    named("run_offsets", column<int32_t>(all, &chunk_run::offset)),
-                    named("run_expiries", column<int64_t>(all, &chunk_run::expires_ms)));
 }
 
 class postgresql_store : public shared_store {
@@ -377,11 +359,8 @@ void postgresql_store::append(std::shared_ptr<const append_request> r, reply<app
                named("receipt_throughs", nullable_column(r->receipts, &receipt_change::through)),
                named("read_mail", column(r->read_mail)), named("skips_locked", r->skips_locked),
                named("paces", of_progress(&progress::pace)));
-  p.add(run_parameters(r->queues));
   p.add(postgresql::named_row("limits", limits_row(r->limits, total_bytes_max)));
-  auto written = decoded_write(done, to_append_result);
-  if (r->yields) written.no_space = [done = std::move(done)] { done({.lacks_space = true}); };
-  db_.messages().write("append", std::move(p), std::move(written));
+  db_.messages().write("append", std::move(p), decoded_write(std::move(done), to_append_result));
 }
 
 void postgresql_store::set_aside(const std::vector<withheld_chunk>& all, reply<bool> done) {
@@ -424,7 +403,6 @@ void postgresql_store::poll(poll_request r, reply<poll_result> done) {
                  named("queues", column<int64_t>(r.fetches, &fetch::queue)),
                  named("afters", column<int64_t>(r.fetches, &fetch::from)),
                  named("page_counts", column<int32_t>(r.fetches, &fetch::pages)),
-                 named("byte_limits", column<int64_t>(r.fetches, &fetch::bytes_max)),
                  named("page_messages", page_messages), named("page_bytes", page_bytes),
                  named("poll_bytes", poll_bytes), named("groups", column(r.groups)),
                  named("known_version", loaded_->version.load()),

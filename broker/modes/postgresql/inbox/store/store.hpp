@@ -198,12 +198,6 @@ struct progress {
   // Its claim if the client keeps up again, negated if it has become slow. 0: no change.
   int64_t pace = 0;
 };
-// A chunk is read whole, and expires whole. So an offline session gets one for each run: a few
-// consecutive messages that expire at about the same time.
-struct chunk_run {
-  uint32_t end = 0, offset = 0;  // the messages and bytes of the change, up to its last one
-  int64_t expires_ms = 0;
-};
 struct queue_change {
   key id{};
   int64_t queue = 0;
@@ -217,7 +211,6 @@ struct queue_change {
   std::optional<int64_t> affinity = {};
   bool has_receipt = false;  // one of its messages does, so it must commit with the receipts
   key last_member{};         // of a group: append_result::turn::member of the previous call
-  std::vector<chunk_run> runs = {};  // empty: all its messages are one
 };
 // The affinity that selects the member that has been connected longest.
 inline constexpr int64_t oldest_member = -1;
@@ -233,8 +226,6 @@ struct group_capacity {
   core::amount most = {};
 };
 struct queue_limits {
-  static constexpr uint64_t row_bytes = 128;  // what a message adds to its size, as in space_of()
-
   uint64_t messages_max = 0, bytes_max = 0;
   uint64_t window_max = 0;  // a connected session may have so many more
   bool drops_oldest = false;
@@ -264,7 +255,6 @@ struct append_request {
   std::vector<int64_t> read_mail = {};  // is deleted
   queue_limits limits = {};
   bool skips_locked = false;  // see append_result::skipped; only without groups and receipts
-  bool yields = false;        // see append_result::lacks_space
 };
 // A connected session or a group that is over half of a limit.
 struct queue_progress {
@@ -319,8 +309,6 @@ struct append_result {
     int32_t node = 0;  // 0: none was found
   };
   std::vector<turn> turns = {};
-  // The database's volume is full, and nothing is written. Unless a call `yields`, it is repeated.
-  bool lacks_space = false;
 };
 
 // The messages at the positions from last - count up to last.
@@ -359,8 +347,6 @@ struct fetch_request {
   int64_t queue = 0;
   uint64_t from = 0;   // the first position wanted
   uint32_t pages = 1;  // of shared_store::page_messages and page_bytes
-  // It gets no chunk that begins beyond this. The reader raises it while memory is spare.
-  uint64_t bytes_max = core::unlimited.bytes;
 };
 struct poll_request {
   bool with_mail = true;

@@ -1,7 +1,6 @@
 #include "broker/modes/postgresql/inbox/writer/append_builder.hpp"
 
 #include <algorithm>
-#include <cstdlib>
 
 #include "broker/modes/postgresql/inbox/store/pack.hpp"
 
@@ -40,38 +39,17 @@ void append_builder::note_size(const share& size) {
   if (size.bytes > largest_.bytes) largest_.bytes = size.bytes;
 }
 
-// Gives the next message its run, before it is packed.
-void append_builder::choose_run(queue_change& c, int64_t expires_ms) {
-  constexpr int64_t difference_ms_max = 10'000;
-  constexpr size_t run_bytes = 16 << 10;
-  const chunk_run last =
-      c.runs.empty() ? chunk_run{c.count, static_cast<uint32_t>(c.pack.size()), c.expires_ms}
-                     : c.runs.back();
-  const size_t begin = c.runs.size() < 2 ? 0 : c.runs[c.runs.size() - 2].offset;
-  if (c.count > 0 && (last.offset - begin >= run_bytes ||
-                      std::abs(expires_ms - last.expires_ms) > difference_ms_max)) {
-    if (c.runs.empty()) c.runs.push_back(last);
-    c.runs.emplace_back();
-  }
-  if (!c.runs.empty()) c.runs.back().expires_ms = std::max(c.runs.back().expires_ms, expires_ms);
-  c.expires_ms = std::max(c.expires_ms, expires_ms);
-}
-
 // Only the last message of a chunk can be a shared body.
 void append_builder::pack(queue_change& c, const core::delivery& d, bool shares_body) {
   const size_t before = c.pack.size();
   if (c.body != 0) c.pack += request_.bodies[c.body - 1];
-  choose_run(c, expiry_of(*d.msg, offset_ms_));
   c.body = shares_body ? body_of(*d.msg) : 0;
   shares_body ? pack_delivery_head(d, c.pack) : pack_delivery(d, offset_ms_, c.pack);
   bytes_ += c.pack.size() - before;
   ++c.count;
   note_size({c.count, c.pack.size()});
   if (d.exempt) ++c.exempt;
-  if (c.runs.empty()) return;
-  const size_t body_bytes = shares_body ? request_.bodies[c.body - 1].size() : 0;
-  c.runs.back().end = c.count;
-  c.runs.back().offset = static_cast<uint32_t>(c.pack.size() + body_bytes);
+  c.expires_ms = std::max(c.expires_ms, expiry_of(*d.msg, offset_ms_));
 }
 
 void append_builder::add(const key& id, int64_t queue, const core::delivery& d, size_t receivers,

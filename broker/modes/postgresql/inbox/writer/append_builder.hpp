@@ -46,7 +46,6 @@ class append_builder {
  private:
   queue_change& change_of(const key& id, int64_t queue);
   uint32_t body_of(const mqtt::message& m);
-  static void choose_run(queue_change& c, int64_t expires_ms);
   void note_size(const share& size);
   void pack(queue_change& c, const core::delivery& d, bool shares_body);
 

@@ -164,7 +164,8 @@ bool back_pressure::update(lag& q, const lagging_queue& found, uint64_t step_ms)
     q.life.emplace(facts_of(q, found), core::gate_life::outlasts::if_it_slows);
   }
   core::queue_gate::sample s = q.life->measure(facts_of(q, found));
-  s.nodes = static_cast<uint32_t>(std::max<uint64_t>(co_.live_nodes(), 1));
+  s.nodes = static_cast<uint32_t>(std::max<int64_t>(
+      std::ranges::count(co_.view().nodes, false, &postgresql::node_row::expelled), 1));
   if (!q.life->continues({q.is_awaited(), q.is_awaited()}, limits.receiver_stall_ms()) ||
       (found.is_away && limits.back_pressure() == proto::Limits::NONE))
     return false;

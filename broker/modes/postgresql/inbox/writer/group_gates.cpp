@@ -64,7 +64,8 @@ void group_gates::flush(const queue_limits& limits) {
 void group_gates::probed(const std::vector<key>& ids, const std::vector<group_room>& found) {
   is_probing_ = false;
   probed_ms_ = co_.home().now_ms();
-  const auto nodes = static_cast<uint32_t>(std::max<uint64_t>(co_.live_nodes(), 1));
+  const auto nodes = static_cast<uint32_t>(std::max<int64_t>(
+      std::ranges::count(co_.view().nodes, false, &postgresql::node_row::expelled), 1));
   for (const group_room& f : found) {
     const auto known = all_.find(ids[f.index]);
     if (known == all_.end()) continue;

@@ -41,17 +41,6 @@ void progress_buffer::add_urgent(const grant& of, const progress& done) {
   schedule(of.queue, merge(of, done), urgent_ms);
 }
 
-void progress_buffer::take_back(std::vector<queue_change>& changes) {
-  for (queue_change& c : changes) {
-    const progress earlier = std::exchange(c.done, {});
-    if (earlier.acked == 0 && earlier.released == 0 && earlier.pace == 0) continue;
-    const grant of{.id = c.id, .queue = c.queue};
-    const auto later = entries_.find(c.queue);
-    add_urgent(of, later == entries_.end() ? earlier : std::exchange(later->second.done, earlier));
-  }
-  std::erase_if(changes, [](const queue_change& c) { return c.count == 0; });
-}
-
 void progress_buffer::remove(int64_t queue) {
   if (const auto e = entries_.extract(queue)) due_.erase({e.mapped().due_ms, queue});
 }

@@ -9,7 +9,6 @@
 
 #include <cstdint>
 #include <utility>
-#include <vector>
 
 #include "broker/modes/postgresql/inbox/writer/append_builder.hpp"
 
@@ -29,8 +28,6 @@ class progress_buffer {
   void add(const grant& of, const progress& done, uint64_t now_ms, const deferral& d);
   // It goes into the next call, however large that is.
   void add_urgent(const grant& of, const progress& done);
-  // Takes the progress out of a call that has failed. It precedes what has been added since.
-  void take_back(std::vector<queue_change>& changes);
   void remove(int64_t queue);
 
   // Adds what is due, and the progress of the queues that the call writes anyway. False: something

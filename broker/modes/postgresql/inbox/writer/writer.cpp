@@ -171,7 +171,6 @@ void writer::send_append() {
   for (queue_change& c : request->groups) c.last_member = last_members_[c.id];
   const auto first_rows =
       static_cast<size_t>(std::ranges::count(request->queues, false, &queue_change::has_receipt));
-  request->yields = true;
   append_request second;
   if (first_rows >= co_.shared().skipping_rows_min) second = split_off_second(*request);
   appending_ = true;
@@ -185,8 +184,6 @@ void writer::send_part(std::shared_ptr<const append_request> request, append_req
   auto committed = [this, request, rest = std::move(second), all = std::move(earlier),
                     jobs = std::move(jobs),
                     sent_ms = co_.home().now_ms()](append_result result) mutable {
-    if (result.lacks_space)
-      return free_space(*request, std::move(rest), std::move(all), std::move(jobs));
     pace_.note_commit(sent_ms);
     announce(*request, result);
     group_gates_.committed(*request);
@@ -195,50 +192,10 @@ void writer::send_part(std::shared_ptr<const append_request> request, append_req
     if (skipped.empty() && rest.queues.empty() && rest.groups.empty() && rest.receipts.empty())
       return appended(all, std::move(jobs));
     add_skipped(rest, *request, skipped);
-    rest.yields = true;
     send_part(std::make_shared<const append_request>(std::move(rest)), {}, std::move(all),
               std::move(jobs));
   };
   co_.store().append(std::move(request), co_.reply<append_result>(std::move(committed)));
-}
-
-// The database's volume is full, so the messages wait. Acknowledgements and the ends of sessions
-// free space, and get a call of their own before each new attempt.
-void writer::free_space(append_request waiting, append_request second, append_result earlier,
-                        std::vector<job> jobs) {
-  progress_.take_back(waiting.queues);
-  progress_.take_back(second.queues);
-  std::vector<job> passing = take_jobs_without_writes(jobs);
-  append_builder b(0);
-  progress_.move_to(b, co_.home().now_ms(), 2 * rows_max);
-  auto request = std::make_shared<append_request>(std::move(b).finish());
-  request->limits = limits();
-  auto committed = [this, passing = std::move(passing), rest = std::move(second),
-                    next = std::make_shared<const append_request>(std::move(waiting)),
-                    all = std::move(earlier),
-                    jobs = std::move(jobs)](const append_result&) mutable {
-    finish(std::move(passing));
-    send_part(std::move(next), std::move(rest), std::move(all), std::move(jobs));
-  };
-  co_.store().append(std::move(request), co_.reply<append_result>(std::move(committed)));
-}
-
-// Those that follow no write of their session. Each leaves a job without effect in its place.
-std::vector<writer::job> writer::take_jobs_without_writes(std::vector<job>& waiting) {
-  std::vector<job> taken;
-  absl::flat_hash_set<source_key> writers;
-  const auto take = [&](job& j) {
-    if (j.writes() && j.from) writers.insert(j.sender());
-    if (j.writes() || !j.done || writers.contains(j.sender())) return;
-    if (j.extra.is_last) progress_.remove(j.extra.of.queue);
-    j.extra = {};
-    taken.push_back({.done = std::exchange(j.done, [] {})});
-  };
-  for (job& j : waiting) take(j);
-  for (auto& [sender, s] : sources_)
-    for (job& j : s.jobs) take(j);
-  for (auto& f : std::exchange(await_progress_, {})) taken.push_back({.done = std::move(f)});
-  return taken;
 }
 
 void writer::announce(const append_request& request, const append_result& result) {
@@ -278,47 +235,11 @@ void writer::wake_members(const std::vector<append_result::turn>& turns) {
 void writer::appended(const append_result& result, std::vector<job> jobs) {
   appending_ = false;
   drops_.count(result);
-  note_drops(result);
   pressure_.committed(result.lagging);
   if (!placed_.empty()) reports_.appended(std::exchange(placed_, {}), result, limits_within_room());
   charge(jobs);
   if (!result.crowded.empty()) throttle(jobs, result.crowded);
   finish(std::move(jobs));
-}
-
-void writer::note_drops(const append_result& result) {
-  const absl::flat_hash_map<int64_t, uint32_t> taken(result.short_of_room.begin(),
-                                                     result.short_of_room.end());
-  for (const awaited_delivery& a : awaited_) {
-    const auto full = taken.find(a.queue);
-    const bool drops =
-        full != taken.end() && a.index >= full->second && result.for_failed_sessions == 0;
-    (drops ? a.of->is_dropped : a.of->is_taken) = true;
-  }
-  awaited_.clear();
-}
-
-// True: it has taken the job, because all inboxes have dropped one of its messages. Whether that
-// has another receiver is known when the shards have handled the batch, which they got earlier.
-bool writer::responds_after_shards(job& j) {
-  const auto is_lost = [](const outcome& o) { return o.is_dropped && !o.is_taken; };
-  if (!j.outcomes || std::ranges::none_of(*j.outcomes, is_lost)) return false;
-  const auto respond = [this, is_lost, waiting = std::make_shared<job>(std::move(j))](auto&) {
-    for (size_t i = 0; i < waiting->items.size(); ++i)
-      if (const publish_item& item = waiting->batch.items[i]; is_lost(waiting->outcomes->at(i)) &&
-                                                              !waiting->items[i].is_spared &&
-                                                              !item.msg->has_other_receiver())
-        waiting->response.refusals.push_back({item.slot, refused_by_receiver});
-    waiting->outcomes.reset();
-    finish({std::move(*waiting)});
-  };
-  const completion_guard all([respond, coordinator = co_.address()] {
-    if (const auto to = caf::actor_cast<caf::actor>(coordinator))
-      caf::anon_send(to, coordinator_task{respond});
-  });
-  for (const shard_actor& s : co_.node().shards)
-    caf::anon_send(s, queue_task{[all](group_queues&) {}});
-  return true;
 }
 
 // Takes out the jobs that filled the queue of a slow client, and responds to them later.
@@ -347,7 +268,6 @@ void writer::throttle(std::vector<job>& jobs, const std::vector<int64_t>& crowde
 }
 
 void writer::finish(std::vector<job> jobs) {
-  std::erase_if(jobs, [this](job& j) { return responds_after_shards(j); });
   if (jobs.empty()) return;
   for (const job& j : jobs) returning_.respond(j.sender());
   co_.when_leased([jobs = std::move(jobs)]() mutable {

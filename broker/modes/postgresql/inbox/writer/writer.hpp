@@ -69,24 +69,11 @@ class writer {
     std::shared_ptr<const receivers> to = {};  // null: nobody
     key through{};                             // the receivers up to this one have it
     bool is_admitted = false, is_done = false;
-    bool is_spared = false;  // its publisher will not hear of a drop, whatever the appends find
-  };
-  // What the appends have found: a receiver has lacked its share; another one has not.
-  struct outcome {
-    bool is_dropped = false, is_taken = false;
-  };
-  // A message in an append, if its publisher hears of drops.
-  struct awaited_delivery {
-    std::shared_ptr<outcome> of = {};  // in job::outcomes
-    int64_t queue = 0;
-    uint32_t index = 0;  // among the messages of the append for this queue
   };
   struct job {
     caf::strong_actor_ptr from = {};
     publish_batch batch = {};
     std::vector<placing> items = {};  // as in `batch`
-    // Null, or one for each item. Shared, because a job may be copied during an append.
-    std::shared_ptr<std::vector<outcome>> outcomes = {};
     size_t first_open = 0;            // of `items`
     accepted response = {};
     session_write extra = {};
@@ -155,14 +142,9 @@ class writer {
   void send_append();
   void send_part(std::shared_ptr<const append_request> request, append_request second,
                  append_result earlier, std::vector<job> jobs);
-  void free_space(append_request waiting, append_request second, append_result earlier,
-                  std::vector<job> jobs);
-  std::vector<job> take_jobs_without_writes(std::vector<job>& waiting);
   void announce(const append_request& request, const append_result& result);
   void wake_members(const std::vector<append_result::turn>& turns);
   void appended(const append_result& result, std::vector<job> jobs);
-  void note_drops(const append_result& result);
-  bool responds_after_shards(job& j);
   void throttle(std::vector<job>& jobs, const std::vector<int64_t>& crowded);
   void finish(std::vector<job> jobs);
 
@@ -185,7 +167,6 @@ class writer {
   progress_buffer progress_;
   rule_reports reports_{co_, pressure_};
   std::vector<rule_reports::placement> placed_;  // in the append that is being built or sent
-  std::vector<awaited_delivery> awaited_;        // likewise
   std::vector<std::function<void()>> await_progress_;
   std::vector<int64_t> read_mail_;
   absl::flat_hash_map<key, key> last_members_;  // by group; see queue_change::last_member

@@ -32,8 +32,11 @@ std::optional<int64_t> affinity_of(const node_context& n, std::string_view group
 
 // Each node learns from its own append that a queue lags. So one append of every node has to fit
 // into the second half of the queue.
-append_builder::share share_of_call(uint64_t messages_max, uint64_t bytes_max, uint64_t nodes) {
+append_builder::share share_of_call(uint64_t messages_max, uint64_t bytes_max,
+                                    const cluster_view& view) {
   constexpr uint64_t messages_min = 16;
+  const auto nodes =
+      static_cast<uint64_t>(std::ranges::count(view.nodes, false, &postgresql::node_row::expelled));
   const uint64_t parts = 2 * (nodes + 1);
   return {std::max(messages_max / parts, messages_min), bytes_max / parts};
 }
@@ -42,13 +45,6 @@ append_builder::share share_of_call(uint64_t messages_max, uint64_t bytes_max, u
 bool goes_to_group(const publish_batch& b, const publish_item& item, const std::string& group) {
   // The shards serve the groups that were not in the routes when the message was published.
   return item.for_inboxes && b.routes && b.routes->has_group(group);
-}
-
-// `group` is empty for a session.
-bool has_cap(const queue_limits& l, const std::string& group) {
-  return l.space_max == 0 || std::ranges::any_of(l.groups, [&group](const group_capacity& g) {
-           return group.starts_with(g.prefix);
-         });
 }
 
 }  // namespace
@@ -84,10 +80,10 @@ void writer::note_next_message(source& s) {
 
 std::vector<writer::job> writer::take_turns(append_builder& b) {
   const queue_limits l = limits_within_room();
-  const auto group_share = share_of_call(l.messages_max, l.bytes_max, co_.live_nodes());
+  const auto group_share = share_of_call(l.messages_max, l.bytes_max, co_.view());
   const auto session_share =
       l.drops_oldest ? group_share
-                     : share_of_call(l.messages_max + l.window_max, l.bytes_max, co_.live_nodes());
+                     : share_of_call(l.messages_max + l.window_max, l.bytes_max, co_.view());
   std::vector<job> complete;
   const auto take = [&](source& s, bool has_rows) {
     turn t{b,
@@ -184,10 +180,8 @@ void writer::add_item(job& j, size_t index, turn& t) {
   if (item.qos2_id != 0 || item.is_will)
     if (const auto i = publishers_.find(j.batch.from.client_id.view()); i != publishers_.end()) {
       from = &i->second;
-      if (const auto had = from->inherited.find(item.qos2_id); had != from->inherited.end()) {
+      if (const auto had = from->inherited.find(item.qos2_id); had != from->inherited.end())
         p.through = std::max(p.through, had->second);
-        p.is_spared = true;
-      }
     }
   t.has_receipt = from != nullptr;
 
@@ -201,10 +195,7 @@ void writer::add_item(job& j, size_t index, turn& t) {
                             [](const subscriber& i) { return i.wants.options.no_local; }) &&
         s.id == postgresql::key_of(j.batch.from.client_id.view());
     const core::delivery d = merge_subscriptions(item.msg, session, is_publisher);
-    if (s.group.empty() ? d.qos == 0 : !goes_to_group(j.batch, item, s.group)) {
-      p.is_spared |= !is_publisher;
-      continue;
-    }
+    if (s.group.empty() ? d.qos == 0 : !goes_to_group(j.batch, item, s.group)) continue;
     const bool lags = pressure_.holds(s.id);
     if (lags) pressure_.note_receiver(s.id, p.to);
     const passage verdict = may_add(j, item, s, t);
@@ -213,12 +204,6 @@ void writer::add_item(job& j, size_t index, turn& t) {
       j.unpaid[s.id] += {1, packed_size(*item.msg)};
     p.is_done = verdict != passage::waits;
     if (!p.is_done) break;
-    p.is_spared |= verdict != passage::passes || !j.batch.from.hears_of_drops ||
-                   !item.for_inboxes || item.msg->retain() || has_cap(t.limits, s.group);
-    if (!p.is_spared) {
-      if (!j.outcomes) j.outcomes = std::make_shared<std::vector<outcome>>(j.items.size());
-      awaited_.push_back({{j.outcomes, &j.outcomes->at(index)}, s.queue, t.call.count_of(s.queue)});
-    }
     if (verdict == passage::passes) add_delivery(j, item, s, d, t);
     p.through = s.id;
   }
@@ -239,7 +224,7 @@ writer::passage writer::may_add(const job& j, const publish_item& item, const su
   append_builder::share most = is_group ? t.group_share : t.session_share;
   if (is_group && !t.limits.groups.empty()) {
     const core::amount capacity = t.limits.of_group(s.group);
-    most = share_of_call(capacity.messages, capacity.bytes, co_.live_nodes());
+    most = share_of_call(capacity.messages, capacity.bytes, co_.view());
   }
   if (!lacks_row && !ends_slice && t.call.bytes() < t.bytes_end &&
       !t.call.is_complete(s.queue, most)) {

@@ -16,24 +16,6 @@ BEGIN
   RETURN greatest(space_max / 8 * 7 - used, 0);
 END $$;
 
--- What sessions and undeclared groups may still take together. Then only the queues that are short or
--- paced grow. A declaration is a subscription of queue 0.
-CREATE FUNCTION space_left_to_sessions(space_max bigint) RETURNS bigint LANGUAGE plpgsql AS $$
-BEGIN
-  IF coalesce(space_max, 0) = 0 THEN RETURN 1::bigint << 60; END IF;
-  RETURN greatest(space_max / 4 * 3 - used_space(false) + (
-    SELECT coalesce(sum(space_of(g.messages, g.bytes)), 0)::bigint
-      FROM subscription b JOIN session g ON g.id = ANY(ARRAY[b.key]) WHERE b.queue = 0), 0);
-END $$;
-
-CREATE FUNCTION short_queue_bytes() RETURNS bigint LANGUAGE sql IMMUTABLE AS $$ SELECT 1::bigint << 20 $$;
-
-CREATE FUNCTION group_must_stay_short(group_id uuid, space_max bigint) RETURNS bool LANGUAGE plpgsql AS $$
-BEGIN
-  IF is_declared(group_id) OR space_left_to_sessions(space_max) > 0 THEN RETURN false; END IF;
-  RETURN NOT has_member_that_keeps_up(group_id);
-END $$;
-
 -- Part of append(), for locked queues that grow while nothing slows their publishers. `space_max` is
 -- what all long queues share.
 CREATE FUNCTION raise_bases(ids uuid[], space_max bigint, counts_spools bool) RETURNS void
@@ -64,9 +46,6 @@ END $$;
 
 COMMENT ON FUNCTION space_of IS 'inherits';
 COMMENT ON FUNCTION space_left IS 'inherits';
-COMMENT ON FUNCTION space_left_to_sessions IS 'inherits';
-COMMENT ON FUNCTION short_queue_bytes IS 'inherits';
-COMMENT ON FUNCTION group_must_stay_short IS 'inherits';
 COMMENT ON FUNCTION raise_bases IS 'inherits';
 COMMENT ON FUNCTION has_member_that_keeps_up IS 'inherits';
 COMMENT ON FUNCTION end_of_taken IS 'inherits';

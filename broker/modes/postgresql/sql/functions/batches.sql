@@ -124,7 +124,7 @@ END $$;
 -- queues that take nothing, and have no expired chunk in front. Leaves the others in `overflows`.
 -- The other results are those of append(); `loser` is a client ID.
 CREATE FUNCTION refuse_plain(INOUT overflows int[], ids uuid[], counts int[], exempts int[], sizes int[],
-                             messages_max bigint, bytes_max bigint, unpaced_max bigint, rooms queue_room,
+                             messages_max bigint, bytes_max bigint, rooms queue_room,
                              OUT dropped bigint, OUT losers int, OUT loser bytea, OUT short bytea)
 LANGUAGE plpgsql AS $$
 DECLARE now_ms bigint := unix_ms(now());
@@ -137,7 +137,7 @@ BEGIN
         expired = CASE WHEN t.drops_queue = t.queue THEN t.expired ELSE 0 END
       FROM unnest(overflows) at
       WHERE t.id = ANY(ARRAY[ids[at]]) AND t.node + 0 IS NULL AND NOT may_purge_early(t.flags)
-        AND (t.messages - t.base_messages >= messages_max + exempts[at] OR t.bytes >= unpaced_max
+        AND (t.messages - t.base_messages >= messages_max + exempts[at]
              OR t.bytes > 0 AND t.bytes - t.base_bytes >= least(bytes_max, rooms.offline)
              OR rooms.is_tight AND t.bytes - t.base_bytes + sizes[at] > rooms.offline)
         AND (SELECT c.expires_ms <= now_ms FROM chunk c

@@ -32,8 +32,7 @@ BEGIN
       WHERE id = g.id AND queue = g.queue
         AND (g.id = ANY(limits.blocking_groups)
           OR greatest(messages - least(base_messages, base_max), 0) + g.count <= messages_max
-          AND greatest(bytes - least(base_bytes, base_max), 0) + g.size <= least(bytes_max, rooms.offline)
-          AND (bytes < short_queue_bytes() OR base_max = 0 OR NOT group_must_stay_short(g.id, limits.space_max)))
+          AND greatest(bytes - least(base_bytes, base_max), 0) + g.size <= least(bytes_max, rooms.offline))
       RETURNING next - g.count,
         messages - base_messages > messages_max / 2 OR bytes - base_bytes > least(bytes_max, rooms.connected) / 2,
         messages - base_messages > messages_max / 16 OR bytes - base_bytes > least(bytes_max, rooms.offline) / 16,
@@ -58,9 +57,6 @@ BEGIN
       IF limits.drops_oldest AND own IS NOT NULL THEN  -- over its own capacity, a queue keeps its size
         messages_max := greatest(messages_max, s.messages);
         bytes_max := greatest(bytes_max, s.bytes);
-      END IF;
-      IF base_max > 0 AND group_must_stay_short(g.id, limits.space_max) THEN
-        bytes_max := least(bytes_max, short_queue_bytes() - s.base_bytes);
       END IF;
       is_read := rooms.offline < bytes_max AND has_connected_member(g.id);
       FOR m IN SELECT * FROM unnest(g.packs, g.expiries, g.affinities) u(pack, expires_ms, affinity) LOOP

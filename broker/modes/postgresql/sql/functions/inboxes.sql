@@ -93,9 +93,6 @@ END $$;
 -- element for each message, so that members can take them one by one. The row lock of a session is
 -- held until the commit, so its positions have no gaps and become visible in their order.
 --
--- An offline session gets one chunk for each of queue_change::runs.
--- `run_starts` says how many runs precede each element, and then how many there are in all.
---
 -- With `skips_locked`, it leaves out the rows that another transaction seems to hold. FOR UPDATE SKIP
 -- LOCKED would write a WAL record for every row, so it looks at `xmax`, the last transaction that has
 -- locked the row. If that guess is wrong, the call waits for a row, or the node sends one again.
@@ -116,8 +113,7 @@ CREATE FUNCTION append(n int, ids uuid[], queues bigint[], counts int[], exempts
                        group_queues bigint[], group_packs bytea[], group_expiries bigint[],
                        affinities bigint[], last_members uuid[], receipt_queues bigint[], receipt_packets int[],
                        receipt_throughs uuid[], read_mail bigint[], skips_locked bool,
-                       paces bigint[], run_starts int[], run_ends int[], run_offsets int[],
-                       run_expiries bigint[], limits queue_limits)
+                       paces bigint[], limits queue_limits)
 RETURNS bytea
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET enable_hashjoin = off
 SET enable_mergejoin = off SET plan_cache_mode = force_generic_plan AS $$
@@ -131,8 +127,6 @@ DECLARE
   connected_max bigint := least(limits.bytes_max, rooms.connected);
   offline_max bigint := least(limits.bytes_max, rooms.offline);
   base_max bigint := CASE WHEN limits.space_max > 0 THEN 1::bigint << 60 ELSE 0 END; unpaced int[];
-  unpaced_max bigint;  -- of the whole queue; NULL: none
-  divided int[];
   losers int := 0; loser bytea := int4send(0) || int4send(0);
   recently timestamptz := now() - limits.grace_ms * interval '1 ms';
 BEGIN
@@ -164,16 +158,13 @@ BEGIN
                   <= CASE WHEN t.node IS NULL THEN offline_max ELSE connected_max END
                 AND greatest(t.messages - freed_messages[at] - least(t.base_messages, base_max), 0)
                     + counts[at] - exempts[at]
-                  <= limits.messages_max + CASE WHEN t.node IS NULL THEN 0 ELSE limits.window_max END
-                AND (t.bytes - freed_bytes[at] < short_queue_bytes() OR t.node IS NOT NULL AND t.pace = t.claim
-                     OR (SELECT space_left_to_sessions(limits.space_max)) > 0) IS NOT false AS fits
+                  <= limits.messages_max + CASE WHEN t.node IS NULL THEN 0 ELSE limits.window_max END AS fits
               OFFSET 0) f)  -- or the planner would copy this condition to each use
     FROM (SELECT generate_series(1, cardinality(ids))) u(at)
     WHERE t.id = ANY(ARRAY[ids[at]]) AND t.queue + 0 = queues[at] AND (t.stored OR counts[at] = 0)
       AND (running IS NULL OR age(t.xmax) = 0  -- this transaction has waited for it
            OR age(t.xmax) > next_xid_age AND t.xmax <> ALL(running))
     RETURNING at, t.queue, t.next, t.node, t.claim, t.fits, t.fits AND counts[at] > 0 AS has_grown,
-      t.node IS NULL AND run_starts[at + 1] > run_starts[at] AS has_runs,
       t.acked_at > recently AS is_moving,
       t.messages - t.base_messages > limits.messages_max / 2
         OR t.bytes - t.base_bytes > connected_max / 2 AS is_long,
@@ -182,7 +173,7 @@ BEGIN
         AND (t.node IS NULL OR t.pace <> t.claim) AS is_unpaced),
   inserted AS (
     INSERT INTO chunk SELECT c.queue, c.next, expiries[at], counts[at], sizes[at], NULL, NULL, packs[at],
-      body_ids[body_numbers[at]] FROM changed c WHERE c.has_grown AND c.has_runs IS NOT true),
+      body_ids[body_numbers[at]] FROM changed c WHERE c.has_grown),
   mailed AS (
     INSERT INTO mail(node, kind, numbers, lasts)
       SELECT c.node, ascii('w'), array_agg(c.queue), array_agg(c.next) FROM changed c
@@ -196,19 +187,8 @@ BEGIN
       array_agg(at) FILTER (WHERE NOT c.fits),
       array_agg(at) FILTER (WHERE freed_messages[at] > 0),
       array_agg(at) FILTER (WHERE running IS NOT NULL),
-      array_agg(at) FILTER (WHERE c.has_grown AND c.has_runs),
       (SELECT string_agg(int4send(m.node) || int8send(m.id), '') FROM mailed m)
-    INTO counted, owned, crowded, long_ids, unpaced, overflows, finished, written, divided, mails FROM changed c;
-  IF divided IS NOT NULL THEN
-    INSERT INTO chunk SELECT queues[at], s.next - counts[at] + run_ends[k], run_expiries[k],
-        run_ends[k] - b.count, run_offsets[k] - b.size, NULL, NULL,
-        substr(packs[at], b.size + 1, run_offsets[k] - b.size),
-        CASE WHEN run_ends[k] = counts[at] THEN body_ids[body_numbers[at]] END
-      FROM unnest(divided) at JOIN session s ON s.id = ANY(ARRAY[ids[at]]),
-        generate_series(run_starts[at] + 1, run_starts[at + 1]) k,
-        LATERAL (SELECT CASE WHEN k > run_starts[at] + 1 THEN run_ends[k - 1] ELSE 0 END AS count,
-                        CASE WHEN k > run_starts[at] + 1 THEN run_offsets[k - 1] ELSE 0 END AS size) b;
-  END IF;
+    INTO counted, owned, crowded, long_ids, unpaced, overflows, finished, written, mails FROM changed c;
   IF running IS NOT NULL AND cardinality(written) IS DISTINCT FROM cardinality(ids) THEN
     SELECT coalesce(string_agg(int8send(queues[at]), ''), '') INTO skipped
       FROM (SELECT generate_series(1, cardinality(ids)) EXCEPT SELECT unnest(written)) u(at)
@@ -224,12 +204,8 @@ BEGIN
   IF unpaced IS NOT NULL AND limits.space_max > 0 THEN
     PERFORM raise_bases(ARRAY(SELECT ids[at] FROM unnest(unpaced) at), limits.space_max, limits.counts_spools);
   END IF;
-  IF overflows IS NOT NULL THEN
-    unpaced_max := CASE WHEN space_left_to_sessions(limits.space_max) = 0 THEN short_queue_bytes() END;
-  END IF;
   IF cardinality(overflows) >= batch_sessions_min() AND NOT limits.drops_oldest THEN
-    r := refuse_plain(overflows, ids, counts, exempts, sizes, limits.messages_max, limits.bytes_max,
-                      unpaced_max, rooms);
+    r := refuse_plain(overflows, ids, counts, exempts, sizes, limits.messages_max, limits.bytes_max, rooms);
     overflows := r.overflows; dropped := r.dropped; losers := r.losers; short := r.short;
     IF losers > 0 THEN loser := int4send(0) || int4send(length(r.loser)) || r.loser; END IF;
   END IF;
@@ -244,9 +220,7 @@ BEGIN
                         body_ids[body_numbers[i]], expiries[i],
                         limits.messages_max + exempts[i]
                           + CASE WHEN o.node IS NULL THEN 0 ELSE limits.window_max END,
-                        least(limits.bytes_max,
-                              CASE WHEN o.node IS NULL OR o.pace <> o.claim THEN unpaced_max - o.base_bytes END),
-                        rooms, limits.drops_oldest, NULL);
+                        limits.bytes_max, rooms, limits.drops_oldest, NULL);
     PERFORM write_queue(r.s);
     expired := expired + r.expired;
     dropped := dropped + r.dropped;
@@ -306,8 +280,8 @@ END $$;
 -- after the given positions ('c'), how many messages its groups have ('g'), the routes' version ('v').
 -- A result without news needs no confirm(), unless the node has learnt of another primary.
 CREATE FUNCTION poll(n int, read_mail bigint[], mail_max int, queues bigint[], afters bigint[],
-                     page_counts int[], byte_limits bigint[], page_messages int, page_bytes int,
-                     poll_bytes int, groups uuid[], known_version bigint, server bigint)
+                     page_counts int[], page_messages int, page_bytes int, poll_bytes int, groups uuid[],
+                     known_version bigint, server bigint)
 RETURNS TABLE(kind int, mail_id bigint, session uuid, number bigint, last bigint, count int,
               member bytea, messages bytea)
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET enable_hashjoin = off
@@ -325,14 +299,13 @@ BEGIN
         CASE WHEN NOT p.fits THEN NULL WHEN p.body IS NULL THEN p.messages
              ELSE p.messages || (SELECT b.message FROM body b WHERE b.id = p.body) END
       FROM (SELECT k.*, sum(k.size) OVER (ORDER BY u.at, k.last) - k.size < poll_bytes AS fits
-        FROM unnest(queues, afters, page_counts, byte_limits) WITH ORDINALITY u(queue, after, pages, bytes, at),
+        FROM unnest(queues, afters, page_counts) WITH ORDINALITY u(queue, after, pages, at),
           LATERAL (SELECT c.*, sum(c.count) OVER w - c.count AS messages_before,
                           sum(c.size) OVER w - c.size AS bytes_before
                    FROM chunk c WHERE c.queue = u.queue AND c.last > u.after
                    WINDOW w AS (ORDER BY c.last ROWS UNBOUNDED PRECEDING)
                    ORDER BY c.last LIMIT u.pages * page_messages) k
-        WHERE k.messages_before < u.pages * page_messages
-          AND k.bytes_before < least(u.pages * page_bytes, u.bytes)) p;
+        WHERE k.messages_before < u.pages * page_messages AND k.bytes_before < u.pages * page_bytes) p;
   END IF;
   IF cardinality(groups) > 0 THEN
     RETURN QUERY SELECT ascii('g'), 0::bigint, s.id, s.messages, 0::bigint, 0, NULL::bytea, NULL::bytea

@@ -61,7 +61,7 @@ BEGIN
     EXISTS (SELECT FROM lost_connection)::int,
     (SELECT coalesce(sum(bytes), 0)::bigint FROM spool_source),
     EXISTS (SELECT FROM mail WHERE node = (SELECT n.id FROM node n WHERE n.process = p))::int,
-    (due_sweep_steps(now() + interval '1 s') <> '{}')::int,
+    has_work_for_sweep()::int,
     has_drops_to_settle()::int,
     (SELECT coalesce(sum(serial % 4294967296), 0)::bigint FROM lane),
     coalesce((SELECT unix_ms(c.finished) FROM census c

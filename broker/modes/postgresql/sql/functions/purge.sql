@@ -6,26 +6,18 @@ CREATE FUNCTION little_endian_int(bytes bytea, at int) RETURNS int LANGUAGE sql 
     + get_byte(bytes, at + 3) * 16777216 $$;
 
 -- Reads the delivery at offset `at` of a chunk (broker/modes/postgresql/inbox/store/pack.cpp).
--- `topic` is message::route(). A relabeled point-to-point message gets an empty topic, which every session wants.
+-- A relabeled point-to-point message gets an empty topic, which every session wants.
 CREATE FUNCTION read_delivery(pack bytea, INOUT at int, OUT topic text) LANGUAGE plpgsql AS $$
 DECLARE
   has_identifiers constant int := 8; has_expiry constant int := 8; has_properties constant int := 16;
-  is_relabeled constant int := 32; is_relabeled_p2p constant int := 64; flags int;
-  route_key constant bytea := decode('26000b', 'hex') || 'dunlinRoute'::bytea; properties bytea; key_at int;
+  is_relabeled_p2p constant int := 64; flags int;
 BEGIN
   at := at + CASE WHEN get_byte(pack, at) & has_identifiers = 0 THEN 1
                   ELSE 5 + little_endian_int(pack, at + 1) END;
   flags := get_byte(pack, at);
   at := at + 1 + 8 * (flags & has_expiry <> 0)::int + 4 * (flags & has_properties <> 0)::int;
   topic := encode(substr(pack, at + 7, get_byte(pack, at + 4) * 256 + get_byte(pack, at + 5)), 'escape');
-  IF flags & is_relabeled_p2p <> 0 THEN
-    topic := '';
-  ELSIF flags & is_relabeled <> 0 AND flags & has_properties <> 0 THEN
-    properties := substr(pack, at + 5 + little_endian_int(pack, at) - little_endian_int(pack, at - 4),
-                         little_endian_int(pack, at - 4));
-    key_at := position(route_key IN properties);
-    IF key_at > 0 THEN topic := encode(substr(properties, key_at + length(route_key) + 2), 'escape'); END IF;
-  END IF;
+  IF flags & is_relabeled_p2p <> 0 THEN topic := ''; END IF;
   at := at + 4 + little_endian_int(pack, at);
 END $$;
 
@@ -45,16 +37,16 @@ BEGIN
   RETURN false;
 END $$;
 
--- Replaces a chunk by its runs of unacknowledged messages that a filter matches, and returns the other
--- unacknowledged ones. When the time is up, all the rest is one run. The caller counts the bytes.
-CREATE FUNCTION filter_chunk(INOUT s session, k chunk, filters text[], OUT removed bytea[])
+-- The runs of unacknowledged messages that a filter matches, each as a chunk of its own. When the
+-- time is up, all the rest is one run.
+CREATE FUNCTION matching_runs(k chunk, acked bigint, filters text[]) RETURNS chunk[]
 LANGUAGE plpgsql AS $$
 DECLARE
   pack bytea := k.messages || coalesce((SELECT message FROM body WHERE id = k.body), '');
   runs chunk[] := '{}'; run chunk := k; d record; at int := 0; run_at int := 0;
   topic text; is_wanted bool;
 BEGIN
-  run.count := 0; run.body := NULL; removed := '{}';
+  run.count := 0; run.body := NULL;
   FOR remaining IN REVERSE k.count .. 1 LOOP
     d := read_delivery(pack, at);
     IF d.topic IS DISTINCT FROM topic THEN
@@ -62,7 +54,7 @@ BEGIN
       topic := d.topic;
       is_wanted := topic = '' OR matches_any(filters, topic);
     END IF;
-    IF is_wanted AND k.last - remaining >= s.acked THEN
+    IF is_wanted AND k.last - remaining >= acked THEN
       run.count := run.count + 1;
     ELSE
       IF run.count > 0 THEN
@@ -70,42 +62,37 @@ BEGIN
         run.messages := substr(pack, run_at + 1, run.size);
         runs := array_append(runs, run);
       END IF;
-      IF k.last - remaining >= s.acked THEN removed := array_append(removed, substr(pack, at + 1, d.at - at)); END IF;
       run.count := 0; run_at := d.at;
     END IF;
     at := d.at;
   END LOOP;
-  IF removed = '{}' THEN RETURN; END IF;
+  IF run.count = 0 THEN RETURN runs; END IF;
   run.last := k.last; run.size := at - run_at; run.messages := substr(pack, run_at + 1, run.size);
-  DELETE FROM chunk c WHERE c.queue = k.queue AND c.last = k.last;
-  s.messages := s.messages - k.count; s.bytes := s.bytes - k.size;
-  FOREACH run IN ARRAY array_append(runs, run) LOOP
-    CONTINUE WHEN run.count = 0;
-    INSERT INTO chunk SELECT (run).*;
-    s.messages := s.messages + run.count; s.bytes := s.bytes + run.size;
-  END LOOP;
-END $$;
-
--- What a session subscribes to or withholds, apart from these subscriptions.
-CREATE FUNCTION wanted_filters(s session, omitted bytea[]) RETURNS text[] LANGUAGE plpgsql AS $$
-BEGIN
-  RETURN ARRAY(SELECT regexp_replace(encode(b.filter, 'escape'),
-                                     '^([$]withheld/[^/]+/)?([$]share/[^/]+/)?', '')
-               FROM subscription b WHERE b.queue = s.queue AND b.filter <> ALL(omitted))
-    || ('+/p2p/' || encode(s.client_id, 'escape'));
+  RETURN array_append(runs, run);
 END $$;
 
 -- For a locked session without an owner. The caller writes the row.
 CREATE FUNCTION purge_inbox(before session) RETURNS session LANGUAGE plpgsql AS $$
 DECLARE
-  s session := before; k chunk; filtered record; filters text[]; lost bigint := 0;
+  s session := before; k chunk; runs chunk[]; run chunk; filters text[]; lost bigint := 0;
 BEGIN
   IF EXISTS (SELECT FROM failed_session WHERE id = s.id) THEN RETURN s; END IF;
-  filters := wanted_filters(s, '{}');
+  filters := ARRAY(SELECT regexp_replace(encode(b.filter, 'escape'),
+                                         '^([$]withheld/[^/]+/)?([$]share/[^/]+/)?', '')
+                   FROM subscription b WHERE b.queue = s.queue)
+    || ('+/p2p/' || encode(s.client_id, 'escape'));
   FOR k IN SELECT * FROM chunk c WHERE c.queue = s.queue AND c.last > s.acked ORDER BY c.last LOOP
     EXIT WHEN is_out_of_time();
-    filtered := filter_chunk(s, k, filters);
-    s := filtered.s; lost := lost + cardinality(filtered.removed);
+    runs := matching_runs(k, s.acked, filters);
+    CONTINUE WHEN (runs[1]).count = least(k.count, k.last - s.acked);
+    DELETE FROM chunk c WHERE c.queue = k.queue AND c.last = k.last;
+    s.messages := s.messages - k.count; s.bytes := s.bytes - k.size;
+    lost := lost + least(k.count, k.last - s.acked);
+    FOREACH run IN ARRAY runs LOOP
+      INSERT INTO chunk SELECT (run).*;
+      s.messages := s.messages + run.count; s.bytes := s.bytes + run.size;
+      lost := lost - run.count;
+    END LOOP;
   END LOOP;
   PERFORM count_bytes(s.bytes - before.bytes);
   s.acked := greatest(s.acked, coalesce((SELECT c.last - c.count FROM chunk c
@@ -148,6 +135,5 @@ COMMENT ON FUNCTION append_and_purge IS 'inherits';
 COMMENT ON FUNCTION little_endian_int IS 'inherits';
 COMMENT ON FUNCTION read_delivery IS 'inherits';
 COMMENT ON FUNCTION matches_any IS 'inherits';
-COMMENT ON FUNCTION filter_chunk IS 'inherits';
-COMMENT ON FUNCTION wanted_filters IS 'inherits';
+COMMENT ON FUNCTION matching_runs IS 'inherits';
 COMMENT ON FUNCTION purge_inbox IS 'inherits';

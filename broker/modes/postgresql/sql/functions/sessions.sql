@@ -71,8 +71,7 @@ BEGIN
     s := give_back(s, false);
   END IF;
   IF s.flags & flag_has_left_group() <> 0 THEN PERFORM note_left_groups(s); END IF;
-  -- After a sweep, messages that were matched before may still arrive, so append() may purge again.
-  IF NOT purges_later AND s.node IS NOT NULL THEN s.flags := s.flags & ~flag_awaits_purge(); END IF;
+  IF NOT purges_later THEN s.flags := s.flags & ~flag_awaits_purge(); END IF;
   UPDATE session SET node = NULL, waiting = NULL, presence = NULL,
       acked = s.acked, released = s.released, sent = s.sent, messages = s.messages, bytes = s.bytes,
       flags = s.flags, stored = s.stored, expiry_s = s.expiry_s, expires = s.expires,
@@ -386,7 +385,7 @@ DECLARE
   s session; number bigint; looked int := 0; result bytea := '';
   failed uuid[] := ARRAY(SELECT id FROM failed_session WHERE sweep_after > now());
   has_groups bool := EXISTS (SELECT FROM subscription WHERE options & option_group() <> 0);
-  members uuid[] := '{}'; step text;
+  members uuid[] := '{}';
 BEGIN
   IF has_groups THEN
     members := ARRAY(SELECT (c.t).id FROM (
@@ -424,44 +423,35 @@ BEGIN
     END;
   END LOOP;
   IF members <> '{}' THEN RETURN int4send(most) || result; END IF;
-  FOREACH step IN ARRAY due_sweep_steps(now()) LOOP
-    CASE step
-      WHEN 'sessions' THEN NULL;  -- above
-      WHEN 'dropped queues' THEN IF sweep_dropped_queues() THEN looked := most; END IF;
-      WHEN 'failed sessions' THEN PERFORM sweep_failed_sessions();
-      WHEN 'bodies' THEN PERFORM sweep_bodies(most);
-      WHEN 'left groups' THEN PERFORM sweep_left_groups();
-      WHEN 'outages' THEN PERFORM forget_outages();
-      WHEN 'mail' THEN DELETE FROM mail WHERE node = ANY(gone);
-      WHEN 'nodes' THEN DELETE FROM node WHERE id = ANY(ARRAY(
-        SELECT x.id FROM node x WHERE x.expelled_at <= now() - interval '1 hour'
-          AND NOT EXISTS (SELECT FROM session t WHERE t.node = x.id)
-          AND NOT EXISTS (SELECT FROM delayed d WHERE d.due <= now() AND d.node = x.id)
-        FOR UPDATE SKIP LOCKED));
-      -- So that reads become cheap again after a failover.
-      WHEN 'routes' THEN PERFORM current_routes_version();
-    END CASE;
-  END LOOP;
+  IF sweep_dropped_queues() THEN looked := most; END IF;
+  PERFORM sweep_failed_sessions();
+  PERFORM sweep_bodies(most);
+  PERFORM sweep_left_groups();
+  IF had_outage THEN PERFORM forget_outages(); END IF;
+  DELETE FROM mail WHERE node = ANY(gone);
+  DELETE FROM node WHERE id = ANY(ARRAY(
+    SELECT x.id FROM node x WHERE x.expelled_at <= now() - interval '1 hour'
+      AND NOT EXISTS (SELECT FROM session t WHERE t.node = x.id)
+      AND NOT EXISTS (SELECT FROM delayed d WHERE d.due <= now() AND d.node = x.id)
+    FOR UPDATE SKIP LOCKED));
+  PERFORM current_routes_version();  -- so that reads become cheap again after a failover
   RETURN int4send(looked) || result;
 END $$;
 
--- The steps of sweep() that have work by this time. The heartbeat reports whether there are any,
--- and sweep() takes no others, so the two cannot disagree.
-CREATE FUNCTION due_sweep_steps(by_time timestamptz) RETURNS text[] LANGUAGE plpgsql AS $$
-DECLARE gone int[] := ARRAY(SELECT id FROM node WHERE expelled);
+-- Whether sweep() has anything to do within a second. Nodes call that only then, so each of its
+-- steps needs a condition here.
+CREATE FUNCTION has_work_for_sweep() RETURNS bool LANGUAGE plpgsql AS $$
+DECLARE soon timestamptz := now() + interval '1 s'; gone int[] := ARRAY(SELECT id FROM node WHERE expelled);
 BEGIN
-  RETURN ARRAY(SELECT step FROM (VALUES
-    ('sessions', EXISTS (SELECT FROM session WHERE node = ANY(gone))
-              OR EXISTS (SELECT FROM session WHERE due <= by_time)),
-    ('dropped queues', EXISTS (SELECT FROM dropped_queue WHERE due <= by_time)),
-    ('failed sessions', EXISTS (SELECT FROM failed_session)),
-    ('bodies', EXISTS (SELECT FROM body WHERE due <= by_time)),
-    ('left groups', EXISTS (SELECT FROM mail WHERE node = -1)),
-    ('outages', EXISTS (SELECT FROM outage)),
-    ('mail', EXISTS (SELECT FROM mail WHERE node = ANY(gone))),
-    ('nodes', EXISTS (SELECT FROM node WHERE expelled_at <= now() - interval '1 hour')),
-    ('routes', EXISTS (SELECT FROM routes_version WHERE server <> pg_postmaster_start_time()))
-  ) steps(step, has_work) WHERE has_work);
+  RETURN EXISTS (SELECT FROM session WHERE node = ANY(gone))
+    OR EXISTS (SELECT FROM session WHERE due <= soon)
+    OR EXISTS (SELECT FROM dropped_queue WHERE due <= soon)
+    OR EXISTS (SELECT FROM failed_session)
+    OR EXISTS (SELECT FROM body WHERE due <= soon)
+    OR EXISTS (SELECT FROM mail WHERE node = ANY(gone || -1))
+    OR EXISTS (SELECT FROM outage)
+    OR EXISTS (SELECT FROM node WHERE expelled_at <= now() - interval '1 hour')
+    OR EXISTS (SELECT FROM routes_version WHERE server <> pg_postmaster_start_time());
 END $$;
 
 -- Bounded deletion ----------------------------------------------------------------------------------

@@ -91,29 +91,6 @@ BEGIN
   RETURN result;
 END $$;
 
--- The oldest entries of a rule, of all nodes. Ends with the entry that reaches `bytes_max`.
-CREATE FUNCTION peek_spools(r text, bytes_max bigint) RETURNS SETOF spool LANGUAGE plpgsql AS $$
-DECLARE e spool;
-BEGIN
-  FOR e IN SELECT p.* FROM spool_source s, read_spool(s.source, s.first_sequence, s.next_sequence, bytes_max) p
-      WHERE s.rule = r ORDER BY p.stored_ms, p.source, p.sequence LOOP
-    RETURN NEXT e;
-    bytes_max := bytes_max - length(e.records);
-    EXIT WHEN bytes_max <= 0;
-  END LOOP;
-END $$;
-
--- Deletes the abandoned sources of a rule.
-CREATE FUNCTION discard_spools(n int, r text) RETURNS bytea LANGUAGE plpgsql AS $$
-DECLARE a record;
-BEGIN
-  FOR a IN SELECT * FROM abandoned_spools() WHERE rule = r ORDER BY source LOOP
-    UPDATE spool_source SET node = n WHERE source = a.source AND node = a.node;  -- unless another node was faster
-    PERFORM write_spools(n, '{}', '{}', '{}', '{}', '{}', '{}', '{}', ARRAY[a.source], ARRAY[a.next_sequence]);
-  END LOOP;
-  RETURN NULL;
-END $$;
-
 -- For each rule that has any: its dead letters, and the totals of its abandoned sources.
 CREATE FUNCTION survey_spools()
 RETURNS TABLE(rule text, letters bigint, letter_bytes bigint, dropped bigint, first bigint,

@@ -53,12 +53,12 @@ BEGIN
   RETURN s;
 END $$;
 
--- The positions that the last release has reported as finished or released (cursor::finished_ranges()).
+-- The positions that the last release has reported as finished (session_link::pack_resume_state()).
 CREATE FUNCTION finished_positions(s session) RETURNS int8multirange LANGUAGE plpgsql AS $$
 DECLARE has_resume_state constant int := 16; resume bytea := s.resume || '';
 BEGIN
   IF s.flags & has_resume_state = 0 OR length(resume) < 5 THEN RETURN NULL; END IF;
-  RETURN (SELECT range_agg(int8range(least(first, behind), behind + (first = behind)::int))
+  RETURN (SELECT range_agg(int8range(least(first, behind), behind))
           FROM generate_series(5, least(5 + 16 * (little_endian_int(resume, 1) - 1), length(resume) - 16), 16) at,
             LATERAL (SELECT bit_or(get_byte(resume, at + i)::bigint << 8 * i) AS first,
                             bit_or(get_byte(resume, at + 8 + i)::bigint << 8 * i) AS behind
@@ -95,13 +95,11 @@ BEGIN
   RETURN s;
 END $$;
 
-CREATE FUNCTION moved_chunks_max() RETURNS int LANGUAGE sql IMMUTABLE AS $$ SELECT 50000 $$;
-
 -- For a locked session. The messages from position `unsent` on follow the returning ones, except those
 -- of groups. The limit keeps the call within its timeout: beyond it the order is lost, and the next call
 -- moves the rest. A former user's messages also keep their positions, by which they are recognized.
 CREATE FUNCTION move_withheld(before session, unsent bigint) RETURNS session LANGUAGE plpgsql AS $$
-DECLARE s session := cut_inbox(before, unsent); moved record; chunks_max constant int := moved_chunks_max();
+DECLARE s session := cut_inbox(before, unsent); moved record; chunks_max constant int := 50000;
 BEGIN
   IF s.inherited_queue = s.queue AND s.inherited_end > unsent
       OR EXISTS (SELECT FROM chunk WHERE queue = s.queue AND last > unsent OFFSET chunks_max - 1)
@@ -143,38 +141,16 @@ BEGIN
   RETURN false;
 END $$;
 
--- After a crash, any message may have been sent, and so keeps its position. But those of suspended
--- subscriptions were not, and must follow the ones that are aside already. All return in the next move.
-CREATE FUNCTION set_aside_the_rest(before session) RETURNS session LANGUAGE plpgsql AS $$
-DECLARE
-  passed bigint := greatest(before.acked, before.released, upper(finished_positions(before)));
-  s session := cut_inbox(before, passed); k chunk; filtered record; pack bytea; moved bigint := 0;
-  after_cut bigint := s.bytes;
-  filters text[] := wanted_filters(s, ARRAY(SELECT unnest(ARRAY[filter, suspended_filter(filter)])
-                                            FROM subscription WHERE queue = s.queue AND is_placeholder(filter)));
-BEGIN
-  FOR k IN SELECT * FROM chunk WHERE queue = s.queue AND last > passed AND last - count < s.sent AND origin IS NULL
-      ORDER BY last LIMIT greatest(moved_chunks_max() - (SELECT count(*) FROM chunk WHERE queue = -s.queue), 0) LOOP
-    EXIT WHEN is_out_of_time();
-    filtered := filter_chunk(s, k, filters);
-    s := filtered.s;
-    CONTINUE WHEN filtered.removed = '{}';
-    pack := (SELECT string_agg(m, '') FROM unnest(filtered.removed) m);
-    INSERT INTO chunk(queue, last, expires_ms, count, size, messages)
-      VALUES (-s.queue, s.next + k.last, k.expires_ms, cardinality(filtered.removed), length(pack), pack);
-    moved := moved + length(pack);
-  END LOOP;
-  PERFORM count_bytes(s.bytes + moved - after_cut);
-  UPDATE session SET messages = messages + s.messages - before.messages, bytes = bytes + s.bytes - before.bytes
-    WHERE id = s.id;
-  RETURN s;
-END $$;
-
--- For a locked session without a client.
+-- For a locked session without a client. After a crash, any message may have been sent. A new position
+-- would repeat it, which only QoS 2 forbids.
 CREATE FUNCTION return_withheld(s session) RETURNS session LANGUAGE plpgsql AS $$
 BEGIN
-  IF s.flags & flag_sent_is_estimate() <> 0 THEN s := set_aside_the_rest(s); END IF;
-  s := move_withheld(s, greatest(s.sent, s.acked));
+  IF s.flags & flag_sent_is_estimate() <> 0 AND coalesce(length(s.resume), 0) = 0
+      AND NOT has_qos2(s.queue, s.acked, s.sent) THEN
+    s := move_withheld(s, s.acked);
+  ELSE
+    s := move_withheld(s, greatest(s.sent, s.acked));
+  END IF;
   s.acked := greatest(s.acked, (SELECT last - count FROM chunk WHERE queue = s.queue AND last > s.acked
                                 ORDER BY last LIMIT 1));
   s.sent := greatest(s.sent, s.acked);
@@ -221,6 +197,4 @@ COMMENT ON FUNCTION move_withheld IS 'inherits';
 COMMENT ON FUNCTION has_qos2 IS 'inherits';
 COMMENT ON FUNCTION has_withheld IS 'inherits';
 COMMENT ON FUNCTION drop_unreported_copies IS 'inherits';
-COMMENT ON FUNCTION moved_chunks_max IS 'inherits';
-COMMENT ON FUNCTION set_aside_the_rest IS 'inherits';
 COMMENT ON FUNCTION return_withheld IS 'inherits';

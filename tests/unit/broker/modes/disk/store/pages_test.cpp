@@ -74,7 +74,6 @@ class paged_world {
   }
 
   size_t pages_after_crashes = 0, paged_in_flight_after_crashes = 0, rewritten_pages = 0;
-  size_t opened_without_write = 0;
 
  private:
   using fake_store = fakes::fake_store;
@@ -150,25 +149,16 @@ class paged_world {
       failed_ = ledger_->next();
       may_fail_reads_ = read_failed_ = false;
       ++batches_;
-      await_batch_ = std::exchange(when_written_, {});
-    } else if (has_faults_ && random_.one_in(2)) {
-      return fail();  // a full disk stays so for a while
+      for (auto& f : std::exchange(when_written_, {})) failed_->to_call.push_back(std::move(f));
     }
     if (has_faults_ && random_.one_in(8)) {
       if (random_.one_in(2)) put(*failed_);
-      return fail();
+      return;
     }
     const ledger::batch b = *std::exchange(failed_, {});
     put(b);
     if (b.durable) sync(unsynced_.size());
     for (const auto& f : b.to_call) f();
-    for (const auto& f : std::exchange(await_batch_, {})) f();
-  }
-
-  void fail() {
-    ledger_->open_without_write(failed_->to_call);
-    opened_without_write += failed_->to_call.size();
-    for (const auto& f : std::exchange(failed_->to_call, {})) f();
   }
 
   void sync(size_t batches) {
@@ -442,7 +432,7 @@ class paged_world {
   uint64_t batches_ = 0, synced_batch_ = 0, published_ = 0;
   std::optional<ledger> ledger_;
   std::optional<ledger::batch> failed_;
-  std::vector<std::function<void()>> when_written_, await_batch_;
+  std::vector<std::function<void()>> when_written_;
   bool has_faults_ = true, may_fail_reads_ = false, read_failed_ = false, is_draining_ = false;
   std::map<uint64_t, queue_model> queues_;
   std::map<entry_name, entry_model> model_;
@@ -451,7 +441,7 @@ class paged_world {
 // DUNLIN_SEED=N runs N to N + 19.
 TEST(Pages, LoseAndRepeatNothingWhateverHappensToAWrite) {
   const uint64_t first = fakes::seeded_random().seed();
-  size_t pages = 0, in_flight = 0, rewritten = 0, opened = 0;
+  size_t pages = 0, in_flight = 0, rewritten = 0;
   for (uint64_t seed = first; seed < first + 20 && !HasFailure(); ++seed) {
     SCOPED_TRACE("DUNLIN_SEED=" + std::to_string(seed));
     paged_world w(seed);
@@ -460,12 +450,10 @@ TEST(Pages, LoseAndRepeatNothingWhateverHappensToAWrite) {
     pages += w.pages_after_crashes;
     in_flight += w.paged_in_flight_after_crashes;
     rewritten += w.rewritten_pages;
-    opened += w.opened_without_write;
   }
   EXPECT_GT(pages, 100u);
   EXPECT_GT(in_flight, 100u);
   EXPECT_GT(rewritten, 20u);
-  EXPECT_GT(opened, 20u);
 }
 
 // One queue whose entries are all on their way into pages.
@@ -510,7 +498,7 @@ class PagedQueue : public testing::Test {
   page_request::lists open(std::vector<uint64_t> pages) {
     page_request::lists found;
     send({.opens = std::move(pages), .done = [&](const auto& lists) { found = lists; }});
-    while (found.empty() && ledger_->has_work()) write();
+    write();
     return found;
   }
   void finish_pages() {
@@ -539,19 +527,6 @@ TEST_F(PagedQueue, WithoutRoomCopiesOnlyWhatAnOpeningAwaits) {
   EXPECT_EQ(ledger_->pages().waiting(), 30u);
   finish_pages();
   EXPECT_TRUE(start().at(0).waiting.empty());
-}
-
-TEST_F(PagedQueue, OpensAPageAsAFailedWriteHasLeftIt) {
-  fill(1, 10);
-  const auto entries = open(pages_).at(0);
-  ledger_->take({.changes = {remove_unread(queue_, entries[3].number, 0)}});
-  send({.closes = pages_[0]});
-  ledger::batch failed = ledger_->next();
-  size_t found = 0;
-  send({.opens = pages_, .done = [&](const auto& lists) { found = lists.at(0).size(); }});
-  ledger_->open_without_write(failed.to_call);
-  for (const auto& f : failed.to_call) f();
-  EXPECT_EQ(found, 9u);
 }
 
 TEST_F(PagedQueue, ASparsePageIsWrittenAnewWhenThereIsRoom) {

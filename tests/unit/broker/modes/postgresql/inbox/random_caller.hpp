@@ -327,7 +327,7 @@ class random_caller {
     // A new field fails to compile here. Only the log uses `losers`, and only containing_store
     // sets `omitted`.
     const auto [appended, expired, dropped, losers, omitted, short_of_room, crowded, lagging, mail,
-                skipped, turns, lacks_space] = ask<append_result>(&shared_store::append, r);
+                skipped, turns] = ask<append_result>(&shared_store::append, r);
     me().read_mail.clear();
     texts owned;
     for (const auto& [owner, id] : mail) {
@@ -357,7 +357,6 @@ class random_caller {
     for (const queue_progress& q :
          ask<std::vector<queue_progress>>(&shared_store::find_long_queues, ids, r->limits))
       owned.insert(absl::StrCat("long ", name(ids[q.index]), "@", q.removed));
-    if (lacks_space) owned.insert("lacks space");
     return absl::StrCat("append", matched, " owned ", list(owned), " expired ", expired,
                         " dropped ", dropped);
   }
